@@ -1,9 +1,8 @@
-"""Runs the suites on a real control plane: `python -m tests.cluster [pytest argument ...]`.
+"""Run the test suites on a real control plane: `python -m tests.cluster [--short | PYTEST_ARGS...]`.
 
-Uses the binaries from `make tools`, or those in DNS_API_KUBE_PROGRAMS. Without arguments: the API-behaviour suite and the installation of
-the chart on one API server, then the product's suites, each on a control plane of its own, and at last the judgement on the rights that
-they needed. With `--short`: the API-behaviour suite, the table of condition reasons and a life of every provider, which is minutes. With
-other arguments: pytest with these, in the same surroundings.
+Uses the binaries from `make tools`, or those in DNS_API_KUBE_PROGRAMS. Without arguments, runs every suite and
+then checks the audit logs against the chart's RBAC rules. `--short` runs only the API behaviour, condition reason
+and provider lifecycle tests.
 """
 
 from __future__ import annotations
@@ -33,16 +32,16 @@ STANDALONE: Final = (
     "tests/standalone/kubectl",
 )
 COLLECTOR: Final = "tests/standalone/apiserver/test_garbage_collector.py"
-"""Minutes, as kube-controller-manager collects what has no owner when it looks, every half minute."""
-JUNK: Final = "tests/standalone/apiserver/test_robustness.py"
-"""Random requests, to which kube-apiserver has more than one answer of its own."""
-TOGETHER: Final = ("-n", "2", "--dist", "loadfile")
-ALONE: Final = ("-p", "no:xdist")
+"""Takes minutes, because kube-controller-manager discovers new kinds only every 30 seconds."""
+FUZZ: Final = "tests/standalone/apiserver/test_robustness.py"
+"""Sends random requests, to which kube-apiserver's responses vary."""
+PARALLEL: Final = ("-n", "2", "--dist", "loadfile")
+SERIAL: Final = ("-p", "no:xdist")
 LONG: Final = ("-m", "(slow or not slow) and not endurance")
 SUITES: Final[Mapping[str, tuple[str, ...]]] = {
-    "behaviour of the API": (*TOGETHER, *STANDALONE, "tests/helm/test_install.py"),
+    "behaviour of the API": (*PARALLEL, *STANDALONE, "tests/helm/test_install.py"),
     "contract, hosted, Route 53, Cloudflare": (
-        *TOGETHER,
+        *PARALLEL,
         "tests/product",
         "--ignore=tests/product/availability",
         "tests/controllers/providers/route53/test_kubectl.py",
@@ -52,20 +51,20 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_release.py",
     ),
     "external zones and endpoints": (
-        *TOGETHER,
+        *PARALLEL,
         *LONG,
         "tests/controllers/providers/external",
         "tests/controllers/apps",
     ),
-    "availability": (*TOGETHER, *LONG, "tests/product/availability", "tests/cluster/test_admission_down.py"),
-    "quiet": (*ALONE, *LONG, "-s", "tests/cluster/test_idle_writes.py"),
+    "availability": (*PARALLEL, *LONG, "tests/product/availability", "tests/cluster/test_admission_down.py"),
+    "idle writes": (*SERIAL, *LONG, "-s", "tests/cluster/test_idle_writes.py"),
 }
-RIGHTS: Final = (*ALONE, "tests/cluster/test_rbac.py")
+RBAC: Final = (*SERIAL, "tests/cluster/test_rbac.py")
 SHORT: Final[Mapping[str, tuple[str, ...]]] = {
-    "behaviour of the API": (*TOGETHER, *(each for each in STANDALONE if each not in (COLLECTOR, JUNK))),
-    "contract and life": (*TOGETHER, "tests/product/contract/test_reasons.py", "tests/cluster/test_lifecycle.py"),
+    "behaviour of the API": (*PARALLEL, *(each for each in STANDALONE if each not in (COLLECTOR, FUZZ))),
+    "contract and lifecycle": (*PARALLEL, "tests/product/contract/test_reasons.py", "tests/cluster/test_lifecycle.py"),
 }
-SHORT_RIGHTS: Final = (*RIGHTS, "-k", "without_a_right")
+SHORT_RBAC: Final = (*RBAC, "-k", "every_request_is_authorized")
 
 
 def main() -> int:
@@ -89,25 +88,25 @@ def _run(programs: Path, arguments: list[str]) -> int:
         environment = os.environ | {"DNS_API_KUBE_PROGRAMS": str(programs), "DNS_API_KUBE_AUDIT": audit}
         is_short = arguments == ["--short"]
         if arguments and not is_short:
-            return _pytest("as asked", arguments, environment, programs)
-        suites, rights = (SHORT, SHORT_RIGHTS) if is_short else (SUITES, RIGHTS)
-        codes = [_pytest(name, list(words), environment, programs) for name, words in suites.items()]
-        judged = environment | {"DNS_API_KUBE_AUDIT_OF_ALL": audit}
-        codes.append(_pytest("rights", list(rights), judged, programs))
+            return _pytest("selected tests", arguments, environment, programs)
+        suites, rbac = (SHORT, SHORT_RBAC) if is_short else (SUITES, RBAC)
+        codes = [_pytest(name, list(args), environment, programs) for name, args in suites.items()]
+        audit_environment = environment | {"DNS_API_KUBE_AUDIT_OF_ALL": audit}
+        codes.append(_pytest("RBAC", list(rbac), audit_environment, programs))
     return max(codes)
 
 
-def _pytest(name: str, words: list[str], environment: Mapping[str, str], programs: Path) -> int:
+def _pytest(name: str, args: list[str], environment: Mapping[str, str], programs: Path) -> int:
     began = time.monotonic()
     print(f"==> {name}", flush=True)
     with ExitStack() as stack:
         own = dict(environment)
-        if any(each.startswith(("tests/standalone", "tests/helm")) for each in words):
+        if any(each.startswith(("tests/standalone", "tests/helm")) for each in args):
             state = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-kube-")))
             plane = stack.enter_context(run_control_plane(programs, state))
             own |= {"DNS_API_KUBE_URL": plane.url, "DNS_API_KUBE_TOKEN": plane.token}
             own["KUBE_TARGET"] = str(plane.kubeconfig)
-        command = [sys.executable, "-m", "pytest", "-q", "--timeout", "600", *words]
+        command = [sys.executable, "-m", "pytest", "-q", "--timeout", "600", *args]
         code = subprocess.run(command, cwd=ROOT, env=own, check=False).returncode
     print(f"==> {name}: {'passed' if code == 0 else 'FAILED'} after {time.monotonic() - began:.0f} s", flush=True)
     return code

@@ -1,7 +1,7 @@
-"""The API that a test's own manager works on: an embedded server, or a real one when DNS_API_KUBE_PROGRAMS names its programs.
+"""The API server for controller tests: embedded by default, or real if DNS_API_KUBE_PROGRAMS is set.
 
-A real one is started once for all tests of a process; each finds it empty. It calls the hooks and conversions of the test over TLS, as
-its webhook configurations and APIServices say.
+A real server is started once per process and emptied between tests. It calls the test's webhooks and conversion
+APIs over TLS.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ API_SERVICES: Final = "/apis/apiregistration.k8s.io/v1/apiservices"
 SERVICES: Final = "/api/v1/namespaces/default/services"
 SLICES: Final = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 CONFIG_MAPS: Final = "/api/v1/namespaces/default/configmaps"
-RIGHTS: Final = "/apis/rbac.authorization.k8s.io/v1"
+RBAC_API: Final = "/apis/rbac.authorization.k8s.io/v1"
 MARKER: Final = "/marker"
 MANAGER: Final = "dns-api-manager"
 SERVED: Final = "/registry/apiregistration.k8s.io/apiservices/"
@@ -59,41 +59,41 @@ CreateHandler = Callable[[Review], Mapping[str, Any]]
 
 @asynccontextmanager
 async def installed_api(data_dir: Path, how: Installer = install) -> AsyncIterator[ApiServer]:
-    """Run the API for one test after `how` has written to it."""
+    """Run an API server for one test, initialized by `how`."""
     if binary_dir() is None:
         async with preinstalled_api(data_dir, how) as embedded:
             yield embedded
         return
     async with RealApi() as api, Client(admin_access(api), field_manager="test") as client:
         await how(client)
-        yield cast(ApiServer, api)  # it has that part of it which tests of controllers need
+        yield cast(ApiServer, api)  # RealApi implements the subset that controller tests use.
 
 
 def admin_access(api: ApiServer | RealApi) -> ClientConfig:
-    """Return how a client with every right reaches the API."""
+    """Return a client configuration with full permissions."""
     return api.access if isinstance(api, RealApi) else ClientConfig(api.url)
 
 
 def manager_access_for(api: ApiServer | RealApi) -> ClientConfig:
-    """Return how a manager reaches the API: on a real one under its ServiceAccount, with the rights of the chart."""
+    """Return the manager's client configuration, which uses the chart's ServiceAccount on a real server."""
     return api.manager_access if isinstance(api, RealApi) else ClientConfig(api.url)
 
 
 def allow_manager(api: ApiServer | RealApi, ref: ResourceRef, *verbs: str) -> None:
-    """Give the manager what the chart of a test's own provider would give it; an embedded API gives everybody everything."""
+    """Grant the manager access to a test provider's resource. The embedded server has no RBAC."""
     if isinstance(api, RealApi):
         api.allow_manager(ref, verbs)
 
 
 class RealApi:
-    """A real API server, empty when it is entered."""
+    """A real API server, emptied on entering the context."""
 
     def __init__(self) -> None:
         self._plane = _plane()
         self._hooks = _hook_server()
-        self._judges: dict[str, AdmissionHandler] = {}
+        self._handlers: dict[str, AdmissionHandler] = {}
         self._rules: dict[str, dict[str, Any]] = {}
-        self._answers: dict[str, tuple[str, str, CreateHandler]] = {}
+        self._conversions: dict[str, tuple[str, str, CreateHandler]] = {}
         self._state = ""
 
     async def __aenter__(self) -> Self:
@@ -130,10 +130,10 @@ class RealApi:
             ("ClusterRoleBinding", {"roleRef": role, "subjects": [subject]}),
         ):
             manifest = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": kind, "metadata": {"name": name}, **body}
-            self._plane.request("POST", f"{RIGHTS}/{kind.lower()}s", manifest)
+            self._plane.request("POST", f"{RBAC_API}/{kind.lower()}s", manifest)
         poll_until(
             lambda: _is_manager_allowed(self._plane, ref.group, ref.plural, verbs[0]),
-            "an API server that has read the role",
+            "the ClusterRole to take effect",
         )
 
     def register_admission(
@@ -142,25 +142,25 @@ class RealApi:
         version: str,
         plural: str,
         subresource: str | None,
-        wanted: Iterable[str],
+        operations: Iterable[str],
         handler: AdmissionHandler,
         *,
         name: str,
     ) -> None:
-        """Have the API server ask `handler` about writes; from the next turn of the loop on."""
+        """Register a validating webhook, effective from the next event loop iteration."""
         resource = plural if subresource is None else f"{plural}/{subresource}"
-        path = f"/judge/{len(self._judges)}"
-        self._judges[path] = handler
-        rule = {"apiGroups": [group], "apiVersions": [version], "operations": list(wanted), "resources": [resource]}
-        self._rules[f"{name}-{len(self._judges)}.test.example.com"] = self._webhook(path, rule)
+        path = f"/validate/{len(self._handlers)}"
+        self._handlers[path] = handler
+        rule = {"apiGroups": [group], "apiVersions": [version], "operations": list(operations), "resources": [resource]}
+        self._rules[f"{name}-{len(self._handlers)}.test.example.com"] = self._webhook(path, rule)
         self._state = secrets.token_hex(8)
         self._test_loop.call_soon(self._admit, self._state)
 
     def register_answered(
         self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: CreateHandler
     ) -> None:
-        """Have the API server pass on what is created of a kind."""
-        self._answers[f"/apis/{group}/{version}"] = (plural, kind, handler)
+        """Register an aggregated API that passes create requests to `handler`."""
+        self._conversions[f"/apis/{group}/{version}"] = (plural, kind, handler)
         spec = {
             "group": group,
             "version": version,
@@ -172,7 +172,7 @@ class RealApi:
         metadata = {"name": f"{version}.{group}"}
         body = {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": metadata, "spec": spec}
         self._plane.request("POST", API_SERVICES, body)
-        poll_until(lambda: self._is_available(metadata["name"]), f"an API server that finds {group}")
+        poll_until(lambda: self._is_available(metadata["name"]), f"APIService {group} to become available")
 
     def _start(self) -> None:
         _delete_test_objects(self._plane)
@@ -180,7 +180,7 @@ class RealApi:
         self._publish_endpoint()
 
     def _stop(self) -> None:
-        for path in self._answers:
+        for path in self._conversions:
             group, version = path.removeprefix("/apis/").split("/")
             self._plane.remove(f"{SERVED}{version}.{group}")
         _delete_test_objects(self._plane)
@@ -212,9 +212,9 @@ class RealApi:
         }
 
     def _admit(self, state: str) -> None:
-        """Write the configuration that stands now, and wait until the API server heeds it."""
+        """Write the webhook configuration and wait for it to take effect."""
         if state != self._state:
-            return  # another registration came in the same turn
+            return  # Superseded by a later registration.
         config_maps = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}
         hooks = {**self._rules, "marker.test.example.com": self._webhook(f"{MARKER}/{state}", config_maps)}
         body = {
@@ -228,7 +228,7 @@ class RealApi:
             self._plane.request("PUT", WEBHOOKS, {**body, "metadata": metadata})
         except urllib.error.HTTPError:
             self._plane.request("POST", WEBHOOKS.rpartition("/")[0], body)
-        poll_until(lambda: self._is_webhook_active(state), "an API server that asks the hooks")
+        poll_until(lambda: self._is_webhook_active(state), "the webhook configuration to take effect")
 
     def _is_webhook_active(self, state: str) -> bool:
         body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "marker"}}
@@ -241,21 +241,21 @@ class RealApi:
 
     def _is_available(self, name: str) -> bool:
         status = self._plane.request("GET", f"{API_SERVICES}/{name}").get("status", {})
-        told = {each["type"]: each["status"] for each in status.get("conditions", ())}
-        return told.get("Available") == "True"
+        conditions = {each["type"]: each["status"] for each in status.get("conditions", ())}
+        return conditions.get("Available") == "True"
 
     async def _serve(self, request: web.Request) -> web.Response:
         if request.path.startswith(MARKER):
             return web.json_response(_denied(await request.json(), request.path.rpartition("/")[2]))
-        if request.path in self._judges:
-            judging = self._judges[request.path](await request.json())
-            judged = asyncio.run_coroutine_threadsafe(_awaited(judging), self._test_loop)
-            return web.json_response(await asyncio.wrap_future(judged))
+        if request.path in self._handlers:
+            pending = self._handlers[request.path](await request.json())
+            future = asyncio.run_coroutine_threadsafe(_awaited(pending), self._test_loop)
+            return web.json_response(await asyncio.wrap_future(future))
         base, _, plural = request.path.rpartition("/")
-        if request.method == "POST" and base in self._answers and self._answers[base][0] == plural:
-            return web.json_response(dict(self._answers[base][2](await request.json())), status=201)
-        if request.path in self._answers:
-            plural, kind, _ = self._answers[request.path]
+        if request.method == "POST" and base in self._conversions and self._conversions[base][0] == plural:
+            return web.json_response(dict(self._conversions[base][2](await request.json())), status=201)
+        if request.path in self._conversions:
+            plural, kind, _ = self._conversions[request.path]
             resource = {"name": plural, "singularName": "", "namespaced": False, "kind": kind, "verbs": ["create"]}
             served = {
                 "kind": "APIResourceList",
@@ -267,7 +267,7 @@ class RealApi:
 
 
 class _HookServer:
-    """One HTTPS server for the tests of a process, on a thread of its own: the API server keeps its connections."""
+    """An HTTPS server thread, shared by all tests because the API server reuses its connections."""
 
     def __init__(self, folder: Path) -> None:
         authority, pair = CertificateAuthority(), KeyPairFiles(folder)
@@ -304,8 +304,8 @@ def _enter_for_session() -> str:
     return folder
 
 
-async def _awaited(judging: Awaitable[Any]) -> Any:
-    return await judging
+async def _awaited(pending: Awaitable[Any]) -> Any:
+    return await pending
 
 
 def _denied(review: Review, message: str) -> dict[str, Any]:
@@ -315,7 +315,7 @@ def _denied(review: Review, message: str) -> dict[str, Any]:
 
 @lru_cache(maxsize=1)
 def _plane() -> ControlPlane:
-    """Return the control plane of this process, which ends with it."""
+    """Return the shared control plane, which stops when the process exits."""
     named = binary_dir()
     assert named is not None
     plane = ControlPlane(named, Path(_enter_for_session()), new_log_path())
@@ -323,7 +323,7 @@ def _plane() -> ControlPlane:
     plane.start()
     Installation(plane).apply_rbac()
     poll_until(
-        lambda: _is_manager_allowed(plane, ZONES.group, ZONES.plural, "list"), "an API server that has read the roles"
+        lambda: _is_manager_allowed(plane, ZONES.group, ZONES.plural, "list"), "the chart's roles to take effect"
     )
     _system_keys(plane)
     return plane
@@ -339,12 +339,12 @@ def _is_manager_allowed(plane: ControlPlane, group: str, resource: str, verb: st
 
 @lru_cache(maxsize=1)
 def _system_keys(plane: ControlPlane) -> frozenset[str]:
-    """Return the keys of what a cluster has by itself."""
+    """Return the etcd keys that existed before the first test."""
     return frozenset(plane.stored_keys())
 
 
 def _delete_test_objects(plane: ControlPlane) -> None:
-    """Take away whatever tests have made, finalizers or not; definitions stay, which take a server seconds to take in."""
+    """Delete test objects from etcd, bypassing finalizers. Keep CRDs, which take seconds to establish."""
     kept = _system_keys(plane)
     for key in plane.stored_keys():
         if key not in kept and not key.startswith(KEPT):

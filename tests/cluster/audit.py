@@ -1,7 +1,4 @@
-"""What the product's ServiceAccounts asked a kube-apiserver for, from its audit log (audit.k8s.io/v1, level Metadata).
-
-Logs of all control planes of a run are kept in the folder that DNS_API_KUBE_AUDIT names.
-"""
+"""Read the requests of the chart's ServiceAccounts from kube-apiserver audit logs (audit.k8s.io/v1)."""
 
 from __future__ import annotations
 
@@ -22,7 +19,7 @@ WRITES: Final = frozenset({"create", "update", "patch", "delete", "deletecollect
 
 @dataclass(frozen=True, slots=True)
 class AuditRequest:
-    """One request of a component; a watch is one from its beginning on."""
+    """One API request. A watch is counted when it starts."""
 
     account: str
     permission: Permission
@@ -31,14 +28,14 @@ class AuditRequest:
 
     @property
     def is_write(self) -> bool:
-        """Whether it may have changed what etcd holds; questions to conversion APIs are POSTs that change nothing."""
+        """Whether the request may have changed etcd. Conversion requests are POSTs but store nothing."""
         return (
             self.permission.verb in WRITES and not self.permission.resource.endswith("conversions") and self.code < 400
         )
 
 
 def read_requests(log: Path) -> Iterator[AuditRequest]:
-    """Yield every request that a log tells of, in order, once."""
+    """Yield each request in the log once, in order."""
     seen: set[str] = set()
     if not log.exists():
         return
@@ -49,7 +46,7 @@ def read_requests(log: Path) -> Iterator[AuditRequest]:
                 continue
             reference = event.get("objectRef")
             if reference is None or "resource" not in reference:
-                continue  # discovery, which everybody may read
+                continue  # Discovery needs no permission.
             seen.add(event["auditID"])
             yield AuditRequest(
                 event["user"]["username"].removeprefix(USER),
@@ -60,16 +57,16 @@ def read_requests(log: Path) -> Iterator[AuditRequest]:
 
 
 def used_permissions(requests: Iterable[AuditRequest]) -> Iterator[tuple[str, Permission]]:
-    """Yield the rights that requests needed; an apply that makes its object needs the right to create it, too."""
+    """Yield the permissions that requests used. An apply that creates its object also uses `create`."""
     for each in requests:
-        right = each.permission
-        yield each.account, right
-        if right.verb == "patch" and each.code == 201:
-            yield each.account, Permission(right.group, right.resource, "create", right.namespace)
+        permission = each.permission
+        yield each.account, permission
+        if permission.verb == "patch" and each.code == 201:
+            yield each.account, Permission(permission.group, permission.resource, "create", permission.namespace)
 
 
 def new_log_path() -> Path | None:
-    """Return where the next control plane of this run writes its log; None when nobody collects them."""
+    """Return a new log path in the DNS_API_KUBE_AUDIT directory, or None if the variable is unset."""
     folder = os.environ.get("DNS_API_KUBE_AUDIT")
     return Path(folder) / f"{secrets.token_hex(4)}.log" if folder else None
 

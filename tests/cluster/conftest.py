@@ -1,4 +1,4 @@
-"""Tests on a real control plane; without its programs there are none."""
+"""Fixtures for tests that need a real control plane."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tools.control_plane import binary_dir as named_programs
 
 @pytest.fixture(scope="session")
 def programs() -> Path:
-    """The folder of kube-apiserver, etcd and kube-controller-manager."""
+    """Return the directory containing kube-apiserver, etcd and kube-controller-manager."""
     if (named := named_programs()) is None:
         pytest.skip("needs a real control plane: DNS_API_KUBE_PROGRAMS")
     return named

@@ -1,7 +1,4 @@
-"""`dns-api` in a process whose clocks run twenty times as fast: an hour of looking again passes in three minutes.
-
-What waits for other programs waits a twentieth of the time, which is enough on one host.
-"""
+"""Run `dns-api` with clocks and timeouts 20 times faster, so that an hour passes in three minutes."""
 
 from __future__ import annotations
 
@@ -23,7 +20,7 @@ _BEGIN: Final = datetime.now(UTC)
 
 
 class FastSelector(selectors.DefaultSelector):
-    """Waits for a twentieth of the time."""
+    """A selector that divides timeouts by SPEED."""
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         return super().select(timeout if timeout is None or timeout <= 0 else timeout / SPEED)
@@ -38,16 +35,16 @@ def fast_now() -> datetime:
 
 
 def run(main: Coroutine[Any, Any, object]) -> None:
-    """Stand in for `uvloop.run`, whose clock is its own."""
+    """Replace `uvloop.run`, whose clock cannot be patched."""
     with asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(FastSelector())) as runner:
         runner.run(main)
 
 
 if __name__ == "__main__":
-    # before anybody takes them as defaults
+    # Patch before importing modules that bind these as default arguments.
     time.monotonic = fast_monotonic
     kube.timestamp.utc_now = fast_now
-    uvloop.run = run  # type: ignore[assignment] # it takes and returns less
+    uvloop.run = run    # type: ignore[assignment]  # The replacement has a narrower signature.
     from cli.main import main
 
     main()

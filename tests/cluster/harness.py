@@ -1,4 +1,4 @@
-"""A whole cluster for tests that need nothing but a running one: control plane, chart, manager, name server, and fakes of the providers."""
+"""A complete test cluster: control plane, chart, manager, name server and fake cloud APIs."""
 
 from __future__ import annotations
 
@@ -23,7 +23,6 @@ from tools.chart import BIN, Manifest
 
 @dataclass(frozen=True, slots=True)
 class ClusterHarness:
-    """What runs."""
 
     product: ClusterProduct
     kubectl: Command
@@ -45,7 +44,6 @@ class ClusterHarness:
 
 @contextmanager
 def run_cluster(folder: Path, programs: Path) -> Iterator[ClusterHarness]:
-    """Run everything."""
     aws, fake = FakeAws(), FakeCloudflare()
     aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
     fake.state.add_token(cloudflare.TOKEN, fake.state.add_account())

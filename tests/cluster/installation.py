@@ -1,8 +1,4 @@
-"""The rendered chart on a control plane, and what its programs are started with.
-
-Plays those parts of a cluster that are not there: cert-manager (certificates and who trusts them, as the rendered Certificates and
-annotations say) and the endpoint controller. Applies what the chart renders as it is; a person with every right does it.
-"""
+"""Install the rendered chart on a control plane, simulating cert-manager and the EndpointSlice controller."""
 
 from __future__ import annotations
 
@@ -44,7 +40,7 @@ class Installation:
         self.authority.write(self.certificates, 2, *names)
 
     def install(self) -> None:
-        """Apply definitions, and everything else but admission; apply again what is there already."""
+        """Apply the CRDs and all chart objects except the webhook configuration. Idempotent."""
         self.kubectl.ok("apply", "--server-side", "-f", str(CHART / "crds"))
         self._apply(gateway_definitions())
         self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=25s")
@@ -52,19 +48,19 @@ class Installation:
         self._apply(each for each in self.manifests if each["kind"] != ADMISSION)
 
     def apply_rbac(self) -> None:
-        """Apply the ServiceAccounts and their rights, for programs that come without the rest."""
+        """Apply only the ServiceAccounts, roles and bindings."""
         self._apply([{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}])
         self._apply(each for each in self.manifests if each["kind"] == "ServiceAccount" or is_rbac(each))
 
     def enable_admission(self) -> None:
-        """Have the API server ask the webhooks, as the chart's configuration says."""
+        """Apply the chart's webhook configuration."""
         self._apply(each for each in self.manifests if each["kind"] == ADMISSION)
 
     def permissions(self, account: str) -> frozenset[Permission]:
         return granted_permissions(self.manifests, account)
 
     def publish_webhook_endpoints(self, *ports: int) -> None:
-        """Say which managers answer the webhook Service, all of them on this host; the API server takes any of them."""
+        """Point the webhook Service at these local ports. Without ports, remove all its endpoints."""
         if not ports:
             self.kubectl.ok("delete", "endpointslices", "-n", NAMESPACE, "-l", _selector(WEBHOOK_SERVICE))
         for number, port in enumerate(ports):
@@ -74,41 +70,41 @@ class Installation:
             self._apply([slice_])
 
     def manager_args(self, name: str, webhook_port: int | None, *, api_port: int | None = None) -> list[str]:
-        """Return the rendered arguments of a manager, with places of this machine instead of those of a pod.
+        """Return the manager's rendered arguments with local paths and addresses.
 
-        It reaches the API by another port when one is given, and answers no webhooks without a port for them.
+        `api_port` overrides the API server port. Webhooks are disabled if `webhook_port` is None.
         """
-        places = {
+        overrides = {
             "--drain-delay": "0",
             "--webhook-cert-dir": None if webhook_port is None else str(self.certificates.directory),
             "--webhook-listen": None if webhook_port is None else f"{host_address()}:{webhook_port}",
             "--metrics-listen": None,
         }
-        return self._args("manager", name, places, api_port)
+        return self._args("manager", name, overrides, api_port)
 
     def server_args(self, name: str, dns_port: int, http_port: int, cache: Path) -> list[str]:
-        """Return the rendered arguments of a name server, likewise."""
-        places = {
+        """Return the name server's rendered arguments with local paths and addresses."""
+        overrides = {
             "--name": name,
             "--listen": f"127.0.0.1:{dns_port}",
             "--http": f"127.0.0.1:{http_port}",
             "--cache-dir": str(cache),
             "--drain-delay": "0",
         }
-        return self._args("server", name, places, None)
+        return self._args("server", name, overrides, None)
 
-    def _args(self, component: str, name: str, places: Mapping[str, str | None], api_port: int | None) -> list[str]:
-        words = []
+    def _args(self, component: str, name: str, overrides: Mapping[str, str | None], api_port: int | None) -> list[str]:
+        args = []
         for each in container(self.manifests, component)["args"]:
             option = each.partition("=")[0]
-            if option not in places:
-                words.append(each)
-            elif (place := places[option]) is not None:
-                words.append(f"{option}={place}")
+            if option not in overrides:
+                args.append(each)
+            elif (value := overrides[option]) is not None:
+                args.append(f"{option}={value}")
         kubeconfig = self.plane.folder / f"{name}.kubeconfig"
         token = self.plane.account_token(NAMESPACE, f"dns-api-{component}")
         self.plane.write_kubeconfig(kubeconfig, token, api_port)
-        return [*words, f"--kubeconfig={kubeconfig}"]
+        return [*args, f"--kubeconfig={kubeconfig}"]
 
     def _apply(self, manifests: Iterable[Mapping[str, Any]]) -> None:
         kept = [self._inject_ca(dict(each)) for each in manifests if not each["apiVersion"].startswith(FOREIGN)]
@@ -116,7 +112,7 @@ class Installation:
         self.kubectl.ok(*applied, stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": kept}))
 
     def _inject_ca(self, manifest: Manifest) -> Manifest:
-        """Do what cert-manager's injector does."""
+        """Set `caBundle` as cert-manager's CA injector would."""
         if INJECTED not in manifest["metadata"].get("annotations", {}):
             return manifest
         bundle = base64.b64encode(self.authority.pem).decode()
@@ -134,7 +130,7 @@ def is_rbac(manifest: Mapping[str, Any]) -> bool:
 
 
 def endpoint_slice(service: str, name: str, ports: Mapping[str, int], pod: str, protocol: str = "TCP") -> Manifest:
-    """Return the endpoint of one pod of a Service."""
+    """Return an EndpointSlice with one ready pod."""
     reference = {"kind": "Pod", "namespace": NAMESPACE, "name": pod}
     return {
         "apiVersion": "discovery.k8s.io/v1",

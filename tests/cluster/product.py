@@ -1,7 +1,7 @@
-"""The product on a real control plane, with the face of `dns-api up` that tests know: the chart, one manager, one name server.
+"""The `Product` interface on a real control plane.
 
-Manager and name server are processes with the arguments of the chart, each under its own ServiceAccount; the API server calls the
-manager's webhooks and conversions over TLS. To kill the product is to kill all of it, the control plane too.
+The manager and name server run as local processes with the chart's arguments and ServiceAccounts. `kill` also
+kills the control plane.
 """
 
 from __future__ import annotations
@@ -31,14 +31,13 @@ from tools.process import ManagedProcess
 ENTRY: Final = (sys.executable, "-m", "cli.main")
 MANAGER: Final = "manager-0"
 ONLY_UP: Final = frozenset({"--route53", "--cloudflare", "--external"})
-"""Options of `up` that the chart's values are for: everything is on."""
+"""Flags of `up` that are dropped because the chart already enables every provider."""
 
 Before = Callable[[Client], Awaitable[None]]
 
 
 class ClusterProduct(Product):
-    """`options` are those of `up`, of which the manager gets what it knows; `before` writes what no admission has judged;
-    `installation` is how the chart gets there."""
+    """A chart installation. `options` are flags of `up`; `before` writes objects before admission is enabled."""
 
     def __init__(
         self,
@@ -64,34 +63,34 @@ class ClusterProduct(Product):
 
     @property
     def pid(self) -> int:
-        """The manager's."""
+        """The manager's process ID."""
         return self._programs[0].pid
 
     def start(self) -> None:
-        """Start everything and wait until it works; what is installed already stays as it is."""
+        """Start all components and wait for readiness, installing the chart on the first call."""
         self.plane.start()
         if not self._programs:
             self._install()
         self.start_processes()
 
     def start_processes(self) -> None:
-        """Start manager and name server, and wait until they work."""
+        """Start the manager and name server and wait for readiness."""
         for each in self._programs:
             each.start()
-        poll_until(self._is_ready, "a manager and a name server that work", START_TIMEOUT_S)
+        poll_until(self._is_ready, "the manager and name server to become ready", START_TIMEOUT_S)
 
     def stop_processes(self) -> None:
-        """End manager and name server in order; the control plane stays."""
+        """Stop the manager and name server gracefully, leaving the control plane running."""
         for each in reversed(self._programs):
             each.stop()
 
-    def replace_manager(self, entry: Sequence[str], *further: str) -> None:
-        """Have the manager be another program, with the same arguments and further ones, under the same name."""
+    def replace_manager(self, entry: Sequence[str], *extra_args: str) -> None:
+        """Restart the manager with a different entry point and additional arguments."""
         self._programs[0].stop()
-        words = [sys.executable, *entry, *self._manager_words, *further]
-        self._programs[0] = ManagedProcess(words, self.log, self._environment)
+        args = [sys.executable, *entry, *self._manager_args, *extra_args]
+        self._programs[0] = ManagedProcess(args, self.log, self._environment)
         self._programs[0].start()
-        poll_until(self._is_ready, "a manager that works", START_TIMEOUT_S)
+        poll_until(self._is_ready, "the manager to become ready", START_TIMEOUT_S)
 
     def logged_errors(self) -> str:
         return "".join(each.logged_errors() for each in self._programs)
@@ -102,21 +101,21 @@ class ClusterProduct(Product):
         self.join()
 
     def join(self) -> None:
-        """Have manager and name server belong to what is installed, by its Services and by tokens of its ServiceAccounts."""
+        """Publish Service endpoints and create ServiceAccount tokens for the manager and name server."""
         installation = self._installed
-        with ThreadPoolExecutor(1) as thread:  # a test may have a loop of its own here
+        with ThreadPoolExecutor(1) as thread:  # The calling thread may already run an event loop.
             thread.submit(asyncio.run, self._publish_endpoints()).result()
         installation.enable_admission()
         webhook_port, http_port = free_ports(2)
         self._http_port = http_port
         installation.publish_webhook_endpoints(webhook_port)
-        words = [each for each in self._options if each not in ONLY_UP]
-        self._manager_words = [*installation.manager_args(MANAGER, webhook_port), *words]
+        args = [each for each in self._options if each not in ONLY_UP]
+        self._manager_args = [*installation.manager_args(MANAGER, webhook_port), *args]
         servers = installation.server_args(SERVER_NAME, self.dns.port, http_port, self.data_dir / "snapshots")
         self._environment = {"POD_NAME": MANAGER, "POD_NAMESPACE": NAMESPACE}
         folder = self.log.parent
         self._programs = [
-            ManagedProcess([*ENTRY, *self._manager_words], self.log, self._environment),
+            ManagedProcess([*ENTRY, *self._manager_args], self.log, self._environment),
             ManagedProcess([*ENTRY, *servers], folder / "server.log"),
         ]
 
@@ -142,7 +141,7 @@ class ClusterProduct(Product):
         return bool(lease["spec"].get("holderIdentity") == MANAGER) and self._answers_webhooks()
 
     def _answers_webhooks(self) -> bool:
-        """Ask the API server whether it gets through, by its own check of the aggregated APIs."""
+        """Return whether the API server reports every aggregated API as available."""
         services = self.plane.request("GET", "/apis/apiregistration.k8s.io/v1/apiservices")["items"]
         ours = [each for each in services if each["spec"].get("service")]
         return all(

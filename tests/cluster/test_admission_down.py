@@ -1,4 +1,4 @@
-"""Managers that answer webhooks die: writes are refused or tried again, and nothing is lost, judged wrongly or written twice."""
+"""Writes fail closed while the webhook is down, and retries lose or duplicate nothing."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from tools.control_plane import free_ports
 pytestmark = pytest.mark.slow
 
 COUNT = 60
-WORDS = ("--no-route53-controller-enabled", "--no-cloudflare-controller-enabled", "--no-external-controller-enabled")
+MANAGER_ARGS = ("--no-route53-controller-enabled", "--no-cloudflare-controller-enabled", "--no-external-controller-enabled")
 LIMIT_S = 60.0
 WITHOUT_A_LEADER_S = 40.0
-AGAIN_S = 0.2
+RETRY_S = 0.2
 
 
-class Admitted:
-    """A cluster whose API server asks the managers before it takes a write."""
+class WebhookCluster:
+    """A cluster with admission webhooks served by its managers."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -41,31 +41,31 @@ class Admitted:
         await asyncio.to_thread(self._installation.enable_admission)
 
     async def start_manager(self, name: str) -> None:
-        """Run a manager and name it as one that answers the webhook Service."""
+        """Start a manager and add it to the webhook Service."""
         (self._ports[name],) = free_ports(1)
         words = await asyncio.to_thread(self._installation.manager_args, name, self._ports[name])
         self.cluster.start_manager(name, words=words)
-        await self._announce()
+        await self._publish_endpoints()
 
     async def kill_manager(self, name: str) -> None:
-        """Kill it; until it is taken from the Service the API server goes on asking it, too."""
+        """Kill a manager, leaving its stale endpoint in the webhook Service."""
         await asyncio.to_thread(self.cluster.managers[name].stop, signal.SIGKILL)
 
-    async def take_from_service(self, name: str) -> None:
-        """Do what the endpoint controller does when it has seen that a pod is not ready."""
+    async def remove_endpoint(self, name: str) -> None:
+        """Remove a manager from the webhook Service, as the EndpointSlice controller would."""
         del self._ports[name]
-        await self._announce()
+        await self._publish_endpoints()
 
-    async def _announce(self) -> None:
+    async def _publish_endpoints(self) -> None:
         await asyncio.to_thread(self._installation.publish_webhook_endpoints)
         if self._ports:
             await asyncio.to_thread(self._installation.publish_webhook_endpoints, *self._ports.values())
 
 
 @pytest.fixture
-async def admitted(programs: Path, tmp_path: Path) -> AsyncIterator[Admitted]:
-    async with run_cluster(tmp_path, WORDS) as cluster:
-        found = Admitted(cluster)
+async def webhooks(programs: Path, tmp_path: Path) -> AsyncIterator[WebhookCluster]:
+    async with run_cluster(tmp_path, MANAGER_ARGS) as cluster:
+        found = WebhookCluster(cluster)
         await found.start_manager("first")
         await found.admit()
         yield found
@@ -73,25 +73,25 @@ async def admitted(programs: Path, tmp_path: Path) -> AsyncIterator[Admitted]:
 
 
 @pytest.fixture
-async def client(admitted: Admitted) -> AsyncIterator[Client]:
-    async with admitted.cluster.connect() as client:
+async def client(webhooks: WebhookCluster) -> AsyncIterator[Client]:
+    async with webhooks.cluster.connect() as client:
         yield client
 
 
 @pytest.fixture
-async def stage(admitted: Admitted, client: Client) -> Harness:
+async def stage(webhooks: WebhookCluster, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
     await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    stage = Harness(client, admitted.cluster.server.dns, name, f"{name}.test")
+    stage = Harness(client, webhooks.cluster.server.dns, name, f"{name}.test")
     assert await wait_for_leader(client) == "first"
-    await until_taken(stage, claim("first", "A", "192.0.2.1"))
+    await apply_with_retry(stage, claim("first", "A", "192.0.2.1"))
     await stage.set_up()
     return stage
 
 
-async def until_taken(stage: Harness, each: Claim) -> int:
-    """Apply until the API takes it, as GitOps does, and return how often it was refused because nobody judged it."""
-    refusals = 0
+async def apply_with_retry(stage: Harness, each: Claim) -> int:
+    """Retry an apply until it succeeds, and return the number of failed webhook calls."""
+    failures = 0
     async with asyncio.timeout(LIMIT_S):
         while True:
             try:
@@ -99,43 +99,43 @@ async def until_taken(stage: Harness, each: Claim) -> int:
             except KubeError as error:
                 if "failed calling webhook" not in error.message:
                     raise
-                refusals += 1
-                await asyncio.sleep(AGAIN_S)
+                failures += 1
+                await asyncio.sleep(RETRY_S)
             else:
-                return refusals
+                return failures
 
 
 def batch(first: int, count: int) -> list[Claim]:
     return [claim(f"host-{number}", "A", f"192.0.2.{number % 250}") for number in range(first, first + count)]
 
 
-async def test_a_leader_that_dies_while_the_api_still_asks_it_is_replaced(
-    admitted: Admitted, client: Client, stage: Harness
+async def test_killed_leader_is_replaced_while_its_webhook_endpoint_is_stale(
+    webhooks: WebhookCluster, client: Client, stage: Harness
 ) -> None:
-    await admitted.start_manager("second")
+    await webhooks.start_manager("second")
     async with watch_publications(client, stage.namespace) as published:
         for each in batch(0, COUNT // 2):
-            await until_taken(stage, each)
-        killing = asyncio.create_task(admitted.kill_manager("first"))
-        refusals = sum([await until_taken(stage, each) for each in batch(COUNT // 2, COUNT // 2)])
+            await apply_with_retry(stage, each)
+        killing = asyncio.create_task(webhooks.kill_manager("first"))
+        failures = sum([await apply_with_retry(stage, each) for each in batch(COUNT // 2, COUNT // 2)])
         await killing
-        await admitted.take_from_service("first")
+        await webhooks.remove_endpoint("first")
         every = batch(0, COUNT)
         await stage.until_all_programmed(RECORD_SETS, [each.name for each in every], LIMIT_S)
         stage.assert_answered(every)
         published.assert_each_once()
-    assert refusals > 0, "the API asked a dead manager at no time"
+    assert failures > 0, "the API server never called the killed manager"
     assert await wait_for_leader(client) == "second"
 
 
-async def test_while_nobody_judges_nothing_changes_and_the_rest_is_taken_later(
-    admitted: Admitted, client: Client, stage: Harness
+async def test_writes_are_rejected_until_the_webhook_recovers(
+    webhooks: WebhookCluster, client: Client, stage: Harness
 ) -> None:
     before = claim("before", "A", "192.0.2.1")
     await stage.publish(before)
     serial = stage.serial()
-    await admitted.kill_manager("first")
-    await admitted.take_from_service("first")
+    await webhooks.kill_manager("first")
+    await webhooks.remove_endpoint("first")
     after = claim("after", "A", "192.0.2.2")
     for refused in (after, claim("before", "A", "192.0.2.9")):
         with pytest.raises(KubeError, match="failed calling webhook"):
@@ -143,8 +143,8 @@ async def test_while_nobody_judges_nothing_changes_and_the_rest_is_taken_later(
     stage.assert_answered([before])
     assert stage.serial() == serial
 
-    await admitted.start_manager("second")
-    await until_taken(stage, after)
+    await webhooks.start_manager("second")
+    await apply_with_retry(stage, after)
     await stage.until_all_programmed(RECORD_SETS, [after.name], WITHOUT_A_LEADER_S)
     stage.assert_answered([before, after])
     with pytest.raises(Invalid, match=r"spec\.name"):

@@ -1,4 +1,4 @@
-"""What an audit log says was asked for."""
+"""Audit log parsing."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ def log_of(folder: Path, *events: str) -> Path:
     return path
 
 
-def test_a_request_is_told_once_with_the_right_that_it_needs(tmp_path: Path) -> None:
+def test_each_request_is_reported_once_with_its_permission(tmp_path: Path) -> None:
     watch = event(1, "watch")
     patch = event(2, "patch", namespace="team", name="zone", subresource="status")
-    stranger = event(3, "get", user="system:admin", name="zone")
+    other_user = event(3, "get", user="system:admin", name="zone")
     discovery = json.dumps({**json.loads(event(4, "get")), "objectRef": None})
-    found = list(read_requests(log_of(tmp_path, watch, watch, patch, stranger, discovery)))
+    found = list(read_requests(log_of(tmp_path, watch, watch, patch, other_user, discovery)))
     assert [(each.account, each.permission) for each in found] == [
         ("dns-api-manager", Permission(GROUP, "zones", "watch")),
         ("dns-api-manager", Permission(GROUP, "zones/status", "patch", "team", "zone")),
@@ -43,17 +43,17 @@ def test_a_request_is_told_once_with_the_right_that_it_needs(tmp_path: Path) -> 
     assert [each.is_write for each in found] == [False, True]
 
 
-def test_an_apply_that_made_its_object_needed_the_right_to_create_it(tmp_path: Path) -> None:
+def test_apply_uses_create_permission_when_it_creates_the_object(tmp_path: Path) -> None:
     made = event(1, "patch", 201, namespace="team", name="zone")
-    rights = [right for _, right in used_permissions(read_requests(log_of(tmp_path, made)))]
-    assert rights == [Permission(GROUP, "zones", "patch", "team", "zone"), Permission(GROUP, "zones", "create", "team")]
+    permissions = [permission for _, permission in used_permissions(read_requests(log_of(tmp_path, made)))]
+    assert permissions == [Permission(GROUP, "zones", "patch", "team", "zone"), Permission(GROUP, "zones", "create", "team")]
 
 
-def test_refusals_and_questions_to_conversions_write_nothing(tmp_path: Path) -> None:
+def test_denied_and_conversion_requests_are_not_writes(tmp_path: Path) -> None:
     refused = event(1, "create", 403)
-    question = event(2, "create", 201, resource="endpointrecordsetconversions")
-    assert [each.is_write for each in read_requests(log_of(tmp_path, refused, question))] == [False, False]
+    conversion = event(2, "create", 201, resource="endpointrecordsetconversions")
+    assert [each.is_write for each in read_requests(log_of(tmp_path, refused, conversion))] == [False, False]
 
 
-def test_a_control_plane_that_did_not_start_has_asked_nothing(tmp_path: Path) -> None:
+def test_missing_audit_log_has_no_requests(tmp_path: Path) -> None:
     assert list(read_requests(tmp_path / "none.log")) == []

@@ -1,4 +1,4 @@
-"""`dns-api doctor` on a cluster: what the chart gives is enough, and what is taken away is told."""
+"""`dns-api doctor` against the chart on a real control plane."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from tests.cluster.installation import Installation
 from tools.chart import NAMESPACE
 from tools.control_plane import ControlPlane
 
-Found = dict[tuple[str, str], list[tuple[str, str]]]
+Findings = dict[tuple[str, str], list[tuple[str, str]]]
 
 
 @pytest.fixture(scope="module")
 def installed(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installation]:
-    """The chart on a control plane, on which none of its programs runs."""
+    """Install the chart without starting a manager or name server."""
     plane = ControlPlane(programs, tmp_path_factory.mktemp("plane"))
     try:
         plane.start()
@@ -30,17 +30,17 @@ def installed(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Itera
         plane.stop()
 
 
-def examined(installed: Installation) -> Found:
-    """Return what a person with every right is told: results and messages by check and subject."""
+def run_doctor(installed: Installation) -> Findings:
+    """Run `doctor` as an administrator and return (result, message) pairs by check and subject."""
     cli = Cli({"KUBECONFIG": str(installed.plane.kubeconfig), "HOME": str(installed.plane.folder)})
-    found: Found = {}
+    found: Findings = {}
     for each in json.loads(cli.run("doctor", "-o", "json").stdout)["findings"]:
         found.setdefault((each["check"], each["subject"]), []).append((each["result"], each["message"]))
     return found
 
 
-def test_accounts_have_what_doctor_asks_for_and_managers_that_do_not_answer_are_told(installed: Installation) -> None:
-    found = examined(installed)
+def test_doctor_accepts_chart_rbac_and_reports_unavailable_managers(installed: Installation) -> None:
+    found = run_doctor(installed)
     assert {results[0][0] for (check, _), results in found.items() if check in ("definitions", "providers")} == {"ok"}
     for account in ("dns-api-manager", "dns-api-server"):
         ((result, _),) = found["rights", f"{NAMESPACE}/{account}"]
@@ -53,11 +53,11 @@ def test_accounts_have_what_doctor_asks_for_and_managers_that_do_not_answer_are_
     ]
 
 
-def test_a_role_that_lacks_something_is_told(installed: Installation) -> None:
+def test_doctor_reports_missing_permissions(installed: Installation) -> None:
     role = installed.kubectl.json("get", "clusterrole", "dns-api-manager")
     role["rules"] = [each for each in role["rules"] if each["resources"] != ["secrets"]]
     installed.kubectl.ok("replace", "-f", "-", stdin=json.dumps(role))
-    assert [message for _, message in examined(installed)["rights", f"{NAMESPACE}/dns-api-manager"]] == [
+    assert [message for _, message in run_doctor(installed)["rights", f"{NAMESPACE}/dns-api-manager"]] == [
         "cannot get secrets",
         "cannot list secrets",
         "cannot watch secrets",

@@ -1,4 +1,4 @@
-"""What an installation writes in an hour in which nobody does anything, counted by the audit log of the API server."""
+"""Count an idle installation's writes in the API server audit log."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ FAST = ("-m", "tests.cluster.fast_clock")
 LEASE_S = 15
 LONG_LEASE_S = 600
 RENEWALS = 3
-"""A Lease is renewed that often in its duration."""
+"""Renewals per Lease duration."""
 
 
 @pytest.fixture(scope="module")
@@ -34,41 +34,41 @@ def stand(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
     assert stand.product.logged_errors() == ""
 
 
-def test_a_quiet_hour_costs_less_than_a_write_a_minute(stand: ClusterHarness) -> None:
-    """Zones of every provider, endpoints and withdrawals are there; with a Lease that lasts, its renewals are within the bar, too."""
+def test_idle_installation_writes_less_than_once_per_minute(stand: ClusterHarness) -> None:
+    """The limit includes Lease renewals, so the test uses a long Lease duration."""
     create_everything(stand)
     begun = _after(0)
-    renewals, _, _ = _asked(stand, begun, _after(SETTLED_S))
+    renewals, _, _ = _count_requests(stand, begun, _after(SETTLED_S))
     stand.product.replace_manager(FAST, f"--lease-duration-seconds={LONG_LEASE_S}")
     start = _after(SETTLED_S)
-    before = _looks(stand)
+    before = _provider_calls(stand)
     end = _after(QUIET_S)
-    looks = [after - at_first for after, at_first in zip(_looks(stand), before, strict=True)]
-    leases, others, requests = _asked(stand, start, end)
-    told = f"{others.total()} writes and {leases} renewals of a Lease of {LONG_LEASE_S} s, {requests} requests"
+    calls = [after - at_first for after, at_first in zip(_provider_calls(stand), before, strict=True)]
+    leases, others, requests = _count_requests(stand, start, end)
+    summary = f"{others.total()} writes and {leases} renewals of a Lease of {LONG_LEASE_S} s, {requests} requests"
     print(
-        f"\nan hour of the manager's clock without a change: {told}; Route 53 and Cloudflare were asked {looks} times;"
-        f" {renewals} renewals in {SETTLED_S:g} s of a Lease of {LEASE_S} s; writes: {dict(others)}"
+        f"\none simulated idle hour: {summary}; Route 53 and Cloudflare calls: {calls};"
+f" {renewals} renewals of a {LEASE_S} s Lease in {SETTLED_S:g} s; writes: {dict(others)}"
     )
-    assert min(looks) > 0
+    assert min(calls) > 0
     assert 0 < leases + others.total() < HOUR_MINUTES, others
     assert 0 < renewals <= SETTLED_S * RENEWALS / LEASE_S + 1
 
 
-def _asked(stand: ClusterHarness, start: str, end: str) -> tuple[int, Counter[str], int]:
-    """Return the renewals of the Lease, the other writes by right, and the number of all requests."""
+def _count_requests(stand: ClusterHarness, start: str, end: str) -> tuple[int, Counter[str], int]:
+    """Return the counts of Lease renewals, other writes by permission, and all requests."""
     every = [each for each in read_requests(stand.product.plane.audit_log) if start <= each.at < end]
     writes = Counter(f"{each.account}: {each.permission}" for each in every if each.is_write)
-    leases = sum(count for right, count in writes.items() if " leases." in right)
-    return leases, Counter({right: count for right, count in writes.items() if " leases." not in right}), len(every)
+    leases = sum(count for permission, count in writes.items() if " leases." in permission)
+    return leases, Counter({permission: count for permission, count in writes.items() if " leases." not in permission}), len(every)
 
 
-def _looks(stand: ClusterHarness) -> tuple[int, int]:
-    """Count what Route 53 and Cloudflare were asked so far."""
+def _provider_calls(stand: ClusterHarness) -> tuple[int, int]:
+    """Return the number of Route 53 and Cloudflare API calls so far."""
     return len(stand.aws.calls), len(stand.cloudflare.calls)
 
 
 def _after(seconds: float) -> str:
-    """Let time pass and return the present as audit logs write it."""
-    time.sleep(seconds)  # it is the passing of time that is tested
+    """Sleep, then return the current time in audit log format."""
+    time.sleep(seconds)  # The test measures activity over a fixed period.
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -1,4 +1,4 @@
-"""A whole life of zones at every provider and of endpoints of both sources, with the rights that the chart gives and no others."""
+"""Zone and endpoint lifecycles on every provider, using only the chart's RBAC permissions."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ def stand(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
     assert stand.product.logged_errors() == ""
 
 
-def test_zones_at_every_provider_come_and_go_with_their_endpoints(stand: ClusterHarness) -> None:
+def test_zones_and_endpoints_are_created_and_deleted_on_every_provider(stand: ClusterHarness) -> None:
     create_everything(stand)
     zones = ((cloudflare.TEAM, CLOUDS), ("aws", route53.DOMAIN))
     for namespace, domain in zones:
-        _publish_door(stand, namespace, domain)
-    _until_asked(stand, "hosted", "cloudflare", "route53")
+        _publish_service(stand, namespace, domain)
+    _wait_for_conversions(stand, "hosted", "cloudflare", "route53")
     for namespace, _ in zones:
         stand.kubectl.ok("delete", "service", "door", "-n", namespace)
         endpoint = f"endpointrecordset/{endpoint_key(ObjectKey(namespace, 'door')).name}"
@@ -51,7 +51,7 @@ def test_zones_at_every_provider_come_and_go_with_their_endpoints(stand: Cluster
     delete_everything(stand)
 
 
-def _publish_door(stand: ClusterHarness, namespace: str, domain: str) -> None:
+def _publish_service(stand: ClusterHarness, namespace: str, domain: str) -> None:
     service = load_balancer("192.0.2.70")
     service["metadata"] |= {"namespace": namespace, "name": "door"}
     service["metadata"]["annotations"] = {HOSTNAMES_ANNOTATION: f"door.{domain}"}
@@ -59,12 +59,12 @@ def _publish_door(stand: ClusterHarness, namespace: str, domain: str) -> None:
     stand.kubectl.ok("patch", "service/door", "-n", namespace, "--subresource=status", "--type=merge", "-p", BALANCED)
 
 
-def _until_asked(stand: ClusterHarness, *providers: str) -> None:
+def _wait_for_conversions(stand: ClusterHarness, *providers: str) -> None:
     groups = {f"endpoint.{provider}.dns.appthrust.io" for provider in providers}
-    poll_until(lambda: _asked_conversions(stand) >= groups, "a question to the conversion APIs")
+    poll_until(lambda: _called_conversions(stand) >= groups, "requests to the conversion APIs")
 
 
-def _asked_conversions(stand: ClusterHarness) -> set[str]:
+def _called_conversions(stand: ClusterHarness) -> set[str]:
     return {
         each.permission.group
         for each in read_requests(stand.product.plane.audit_log)
@@ -72,7 +72,7 @@ def _asked_conversions(stand: ClusterHarness) -> set[str]:
     }
 
 
-def test_hostnames_of_a_gateway_are_published(stand: ClusterHarness) -> None:
+def test_gateway_hostnames_are_published(stand: ClusterHarness) -> None:
     stand.apply(
         example(
             "ZoneClass", "class", provider=HOSTED, controllerName=f"{HOSTED['name']}/controller", parameters=SERVERS
@@ -101,7 +101,7 @@ def test_hostnames_of_a_gateway_are_published(stand: ClusterHarness) -> None:
     stand.kubectl.ok("wait", "--for=condition=Resolved", "endpointrecordset", "--all", "--timeout=25s")
 
 
-def test_an_observed_zone_is_asked_what_becomes_of_an_endpoint(stand: ClusterHarness) -> None:
+def test_endpoint_in_external_zone_calls_the_conversion_api(stand: ClusterHarness) -> None:
     binding = {"provider": EXTERNAL, "controllerName": f"{EXTERNAL['name']}/controller"}
     parameters = {"probeTimeout": "1s", "nameServers": [f"127.0.0.1:{stand.dns_port}"]}
     stand.apply(
@@ -109,24 +109,24 @@ def test_an_observed_zone_is_asked_what_becomes_of_an_endpoint(stand: ClusterHar
         example("Zone", "watched", domainName="watched.example", zoneClassRef={"name": "watched"}, provider=EXTERNAL),
     )
     stand.wait("zone/watched", "Accepted")
-    _publish_door(stand, "default", "watched.example")
-    _until_asked(stand, *PROVIDERS)
+    _publish_service(stand, "default", "watched.example")
+    _wait_for_conversions(stand, *PROVIDERS)
 
 
-def test_the_manager_asks_for_nothing_that_it_has_no_right_to(stand: ClusterHarness) -> None:
-    rights = granted_permissions(render(*SETTINGS), "dns-api-manager")
+def test_manager_makes_only_authorized_requests(stand: ClusterHarness) -> None:
+    granted = granted_permissions(render(*SETTINGS), "dns-api-manager")
     requests = [each for each in read_requests(stand.product.plane.audit_log) if each.account == "dns-api-manager"]
     assert len(requests) > 100
     assert {
-        str(right) for _, right in used_permissions(requests) if not any(each.covers(right) for each in rights)
+        str(permission) for _, permission in used_permissions(requests) if not any(each.covers(permission) for each in granted)
     } == set()
     assert {str(each.permission) for each in requests if each.code in (401, 403)} == set()
 
 
-def test_a_name_server_reads_snapshots_and_patches_their_status_and_nothing_else(stand: ClusterHarness) -> None:
+def test_name_server_only_reads_hosted_zones_and_patches_their_status(stand: ClusterHarness) -> None:
     requests = [each for each in read_requests(stand.product.plane.audit_log) if each.account == "dns-api-server"]
     snapshots = {Permission("hosted.dns.appthrust.io", "hostedzones", verb) for verb in ("get", "list", "watch")}
     allowed = {*snapshots, Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch")}
     assert granted_permissions(render(*SETTINGS), "dns-api-server") == allowed
-    asked_for = {(right.resource, right.verb) for _, right in used_permissions(requests)}
-    assert asked_for == {("hostedzones", "list"), ("hostedzones", "watch"), ("hostedzones/status", "patch")}
+    used = {(permission.resource, permission.verb) for _, permission in used_permissions(requests)}
+    assert used == {("hostedzones", "list"), ("hostedzones", "watch"), ("hostedzones/status", "patch")}

@@ -1,8 +1,4 @@
-"""Every right of the chart is used by some suite on a real control plane, or is listed here with the reason that it is there.
-
-Judges the audit logs of all suites that ran before: `make test-kube` runs this at its end. What the provider of tests needs for its own
-kinds is none of the chart's.
-"""
+"""Compare the chart's RBAC rules with the audit logs of all other suites. `make test-kube` runs this last."""
 
 from __future__ import annotations
 
@@ -19,16 +15,16 @@ from tools.chart import render
 
 AUDIT = os.environ.get("DNS_API_KUBE_AUDIT_OF_ALL", "")
 ACCOUNTS = ("dns-api-manager", "dns-api-server")
-WITH_A_REASON = {
-    "dns-api-manager: get configmaps extension-apiserver-authentication in kube-system": "a role of the cluster has it",
-    "dns-api-manager: get hostedzones.hosted.dns.appthrust.io": "a snapshot is read again when another manager made it first",
-    "dns-api-manager: get providers.dns.appthrust.io": "admission asks for a Provider that its cache does not have yet",
-    "dns-api-manager: get zones.dns.appthrust.io": "admission asks for a Zone that its cache does not have yet",
-    "dns-api-server: get hostedzones.hosted.dns.appthrust.io": "what reads a kind is given all three verbs of reading",
+MAY_BE_UNUSED = {
+    "dns-api-manager: get configmaps extension-apiserver-authentication in kube-system": "part of a built-in role",
+    "dns-api-manager: get hostedzones.hosted.dns.appthrust.io": "read after a create conflict",
+    "dns-api-manager: get providers.dns.appthrust.io": "read by admission on a cache miss",
+    "dns-api-manager: get zones.dns.appthrust.io": "read by admission on a cache miss",
+    "dns-api-server: get hostedzones.hosted.dns.appthrust.io": "granted together with list and watch",
 }
-"""Rights that depend on what comes first, or that nothing needs."""
+"""Permissions that are unused or needed only in a race, with the reason for granting each."""
 
-pytestmark = pytest.mark.skipif(not AUDIT, reason="judges what all suites asked for: DNS_API_KUBE_AUDIT_OF_ALL")
+pytestmark = pytest.mark.skipif(not AUDIT, reason="needs the audit logs of all suites in DNS_API_KUBE_AUDIT_OF_ALL")
 
 
 @pytest.fixture(scope="module")
@@ -45,27 +41,27 @@ def granted() -> dict[str, frozenset[Permission]]:
     return {account: granted_permissions(manifests, account) for account in ACCOUNTS}
 
 
-def test_no_right_is_there_for_nothing(requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]) -> None:
+def test_every_granted_permission_is_used(requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]) -> None:
     needed: dict[str, set[Permission]] = {account: set() for account in ACCOUNTS}
-    for account, right in used_permissions(each for each in requests if each.code < 400):
-        needed[account].add(right)
+    for account, permission in used_permissions(each for each in requests if each.code < 400):
+        needed[account].add(permission)
     unused = {
-        f"{account}: {right}"
-        for account, rights in granted.items()
-        for right in rights
-        if not any(right.covers(each) for each in needed[account])
+        f"{account}: {permission}"
+        for account, permissions in granted.items()
+        for permission in permissions
+        if not any(permission.covers(each) for each in needed[account])
     }
-    assert unused <= set(WITH_A_REASON)
-    assert set(WITH_A_REASON) <= {f"{account}: {right}" for account, rights in granted.items() for right in rights}
+    assert unused <= set(MAY_BE_UNUSED)
+    assert set(MAY_BE_UNUSED) <= {f"{account}: {permission}" for account, permissions in granted.items() for permission in permissions}
 
 
-def test_nothing_was_asked_for_without_a_right(
+def test_every_request_is_authorized(
     requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]
 ) -> None:
-    """An API server that starts refuses everything for a moment, before it has read the roles: what they give is no fault."""
-    without = {
-        f"{account}: {right}"
-        for account, right in used_permissions(requests)
-        if not any(each.covers(right) for each in granted[account])
+    """Compare rules instead of status codes, because a starting API server briefly denies all requests."""
+    unauthorized = {
+        f"{account}: {permission}"
+        for account, permission in used_permissions(requests)
+        if not any(each.covers(permission) for each in granted[account])
     }
-    assert without == set()
+    assert unauthorized == set()

@@ -1,7 +1,4 @@
-"""The life of a release by `helm`, as docs/guides/backup-and-upgrade.md has it, while zones are served.
-
-Manager and name server run beside the papers that helm changes; tests play cert-manager and, when the release is gone, the kubelet.
-"""
+"""Upgrade, roll back and reinstall a Helm release while it serves zones (docs/guides/backup-and-upgrade.md)."""
 
 from __future__ import annotations
 
@@ -26,12 +23,12 @@ from tools.control_plane import ControlPlane
 
 SETTINGS: Final = only_providers("hosted")
 KEPT: Final = ("zone/example.com", "recordset/apex-a.example.com", "zoneunit/example.com", "hostedzone/example.com")
-LATER: Final = "zones.dns.appthrust.io"
-"""The definition of which the older chart has another version."""
+CHANGED_CRD: Final = "zones.dns.appthrust.io"
+"""The CRD that differs in the older chart."""
 
 
 class Release(Installation):
-    """The chart by `helm install`; cert-manager's injector comes after it, as in a cluster."""
+    """An installation managed by Helm, with CA bundles injected afterwards."""
 
     def __init__(self, plane: ControlPlane) -> None:
         super().__init__(plane, SETTINGS)
@@ -46,7 +43,7 @@ class Release(Installation):
         self.put(self.older)
 
     def enable_admission(self) -> None:
-        """Have cert-manager say whom to trust, in what it finds annotated."""
+        """Inject the CA bundle into annotated objects, as cert-manager would."""
         for kind in (ADMISSION, "APIService"):
             for each in self.kubectl.json("get", kind)["items"]:
                 if INJECTED in each["metadata"].get("annotations", {}):
@@ -58,7 +55,7 @@ class Release(Installation):
 
 
 def for_any_server(chart: Path, target: Path) -> Path:
-    """Copy the chart; a server that was built from modules may not know its own version."""
+    """Copy the chart without `kubeVersion`, because a server built from source may not report its version."""
     shutil.copytree(chart, target)
     metadata = yaml.safe_load((target / "Chart.yaml").read_text(encoding="utf-8"))
     del metadata["kubeVersion"]
@@ -67,9 +64,9 @@ def for_any_server(chart: Path, target: Path) -> Path:
 
 
 def older(chart: Path, target: Path) -> Path:
-    """Copy the chart as an earlier version that had a property and a column less."""
+    """Simulate an older chart by removing one property and one printer column from a CRD."""
     shutil.copytree(chart, target)
-    path = target / "crds" / f"{LATER}.yaml"
+    path = target / "crds" / f"{CHANGED_CRD}.yaml"
     definition = yaml.safe_load(path.read_text(encoding="utf-8"))
     version = definition["spec"]["versions"][0]
     version["additionalPrinterColumns"].pop()
@@ -80,7 +77,7 @@ def older(chart: Path, target: Path) -> Path:
 
 @pytest.fixture(scope="module")
 def installed(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ClusterProduct, Release]]:
-    """A product in a release of the older chart."""
+    """Install and start a release of the older chart."""
     made: list[Release] = []
 
     def install(plane: ControlPlane) -> Release:
@@ -97,12 +94,12 @@ def installed(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Itera
 
 
 def definition(kubectl: Command) -> Any:
-    version = kubectl.json("get", "crd", LATER)["spec"]["versions"][0]
+    version = kubectl.json("get", "crd", CHANGED_CRD)["spec"]["versions"][0]
     return version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]
 
 
 def states(kubectl: Command) -> list[Any]:
-    """Who the objects are, and what was wanted of the first two; the ledger and what is served grow with each claim."""
+    """Return each object's identity and the Zone and RecordSet specs. The other specs change as records are added."""
     found = [kubectl.json("get", each)["metadata"] for each in KEPT]
     wanted = [kubectl.json("get", each)["spec"] for each in KEPT[:2]]
     return [[(each["uid"], each.get("finalizers"), each.get("deletionTimestamp")) for each in found], wanted]
@@ -113,7 +110,7 @@ def answered(product: ClusterProduct) -> int:
     return len(dns.query.udp(query, product.dns.host, 10, product.dns.port).answer)
 
 
-def test_zones_live_through_upgrade_rollback_removal_and_another_install(
+def test_zones_survive_upgrade_rollback_uninstall_and_reinstall(
     installed: tuple[ClusterProduct, Release],
 ) -> None:
     product, release = installed
@@ -128,24 +125,24 @@ def test_zones_live_through_upgrade_rollback_removal_and_another_install(
     assert "adoption" in definition(kubectl)
     assert deployment(release)["spec"]["replicas"] == 3
     assert_no_drift(release, "manager.replicas=3")
-    assert_goes_on(product, kubectl, before, "upgraded")
+    assert_still_works(product, kubectl, before, "upgraded")
 
     release.helm.ok("rollback", "dns-api", "1", "--timeout=25s")
     assert deployment(release)["spec"]["replicas"] == 2
-    assert "adoption" in definition(kubectl), "definitions are never taken back: objects may have what they brought"
-    assert_goes_on(product, kubectl, before, "rolled-back")
+    assert "adoption" in definition(kubectl), "a rollback must not downgrade CRDs"
+    assert_still_works(product, kubectl, before, "rolled-back")
 
     release.helm.ok("uninstall", "dns-api", "--timeout=25s")
     product.stop_processes()
     assert states(kubectl) == before
     release.kubectl.ok("delete", "namespace", NAMESPACE, "--timeout=60s")
     release.kubectl.ok("create", "namespace", NAMESPACE)
-    kubectl.ok("annotate", "zone/example.com", "example.com/note=nobody is asked about it")
+    kubectl.ok("annotate", "zone/example.com", "example.com/note=written without a webhook")
 
     release.put(release.chart)
     product.join()
     product.start_processes()
-    assert_goes_on(product, kubectl, before, "installed-again")
+    assert_still_works(product, kubectl, before, "installed-again")
     kubectl.ok("delete", "recordset,zone", "--all", "--timeout=60s")
 
 
@@ -153,14 +150,14 @@ def upgrade(release: Release) -> None:
     """Follow docs/guides/backup-and-upgrade.md."""
     crds = helm("show", "crds", str(release.chart)).stdout
     release.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=crds)
-    words = ("--reset-then-reuse-values", "--set=manager.replicas=3", "--timeout=25s")
-    release.helm.ok("upgrade", "dns-api", str(release.chart), *words)
+    args = ("--reset-then-reuse-values", "--set=manager.replicas=3", "--timeout=25s")
+    release.helm.ok("upgrade", "dns-api", str(release.chart), *args)
 
 
 def assert_no_drift(release: Release, *settings: str) -> None:
-    """What a GitOps tool would render and apply is what is there, defaults of the API server and cert-manager's part included."""
-    words = [f"--set={each}" for each in (*SETTINGS, *settings)]
-    rendered = helm("template", "dns-api", str(release.chart), "-n", NAMESPACE, "--include-crds", *words).stdout
+    """Assert that `kubectl diff` finds no difference between the rendered chart and the cluster."""
+    args = [f"--set={each}" for each in (*SETTINGS, *settings)]
+    rendered = helm("template", "dns-api", str(release.chart), "-n", NAMESPACE, "--include-crds", *args).stdout
     done = release.kubectl.run("diff", "--server-side", "--force-conflicts", "-f", "-", stdin=rendered)
     assert (done.code, done.stdout) == (0, ""), done
 
@@ -169,8 +166,8 @@ def deployment(release: Release) -> Any:
     return release.kubectl.with_namespace(NAMESPACE).json("get", "deployment", "dns-api-manager")
 
 
-def assert_goes_on(product: ClusterProduct, kubectl: Command, before: list[Any], name: str) -> None:
-    """What was there is as it was, admission is still trusted and asked, and what is new gets published."""
+def assert_still_works(product: ClusterProduct, kubectl: Command, before: list[Any], name: str) -> None:
+    """Assert that existing objects are unchanged, admission works and a new record is published."""
     assert states(kubectl) == before
     wrong = claim(name, "192.0.2.999")
     assert "192.0.2.999" in kubectl.run("apply", "-f", "-", stdin=wrong).stderr

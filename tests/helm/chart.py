@@ -36,20 +36,18 @@ def only_providers(*providers: str) -> tuple[str, ...]:
 
 
 def render_error(*settings: str) -> str:
-    """Return what helm says about settings that it refuses."""
+    """Return Helm's error output for invalid settings."""
     done = template(*settings)
-    assert done.returncode != 0, f"{settings} are not refused"
+    assert done.returncode != 0, f"{settings} were not rejected"
     return done.stderr
 
 
 def find_object(manifests: Iterable[Manifest], kind: str, name: str) -> Manifest:
-    """Return the one object of that kind and name."""
     (found,) = (each for each in manifests if each["kind"] == kind and each["metadata"]["name"] == name)
     return found
 
 
 def names(manifests: Iterable[Manifest], kind: str) -> set[str]:
-    """Return the names of all objects of a kind."""
     return {each["metadata"]["name"] for each in manifests if each["kind"] == kind}
 
 
@@ -61,7 +59,7 @@ def container(manifests: Iterable[Manifest], component: str) -> Manifest:
 
 
 def strings(value: object) -> Iterator[str]:
-    """Yield every text within a manifest."""
+    """Yield every string key and value in a manifest."""
     if isinstance(value, str):
         yield value
     elif isinstance(value, Mapping):

@@ -1,7 +1,4 @@
-"""The product as the chart installs it, on the embedded API: each program with its rendered arguments, behind a gate of its own.
-
-The gate holds the program to the rights that the chart gives to its ServiceAccount. Providers talk to fakes.
-"""
+"""Run the chart's components against the embedded API server, each behind a proxy that enforces its RBAC rules."""
 
 from __future__ import annotations
 
@@ -37,15 +34,15 @@ from tools.chart import BIN, NAMESPACE, Manifest, render
 
 SETTINGS = (*only_providers(*PROVIDERS), "manager.log.level=debug")
 SERVER = "dns-api-server-0"
-HELD = frozenset(
+INSTALLED_KINDS = frozenset(
     {"CustomResourceDefinition", "Provider", "EndpointProviderCapability", "Service", "ServiceAccount", "ConfigMap"}
 )
-"""Kinds of the chart that the embedded API has and that make no difference when they stand alone."""
+"""Chart kinds to install in the embedded API server."""
 
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """What runs; `kubectl` goes around the gates, as a person with every right."""
+    """The running components. `kubectl` bypasses the RBAC proxies."""
 
     kubectl: Command
     manager: Process
@@ -75,7 +72,6 @@ class Cluster:
 
 @contextmanager
 def run_cluster(folder: Path) -> Iterator[Cluster]:
-    """Install and run everything; ended with the context."""
     manifests = render(*SETTINGS)
     fake_aws, fake_cloudflare = FakeAws(), FakeCloudflare()
     fake_aws.identities.add_user(route53.KEY_ID, route53.SECRET, route53.ACCOUNT)
@@ -95,7 +91,7 @@ def run_cluster(folder: Path) -> Iterator[Cluster]:
         api: ApiServer = run(lambda: InsecureApiServer(folder / "data"))
         conversions = [ConversionApi(each.endpoint) for each in REGISTRATIONS if each.endpoint is not None]
         loop.call_soon_threadsafe(serve_conversions, api, conversions)
-        manager_gate, server_gate = (
+        manager_proxy, server_proxy = (
             run(partial(RbacProxy, api.url, granted_permissions(manifests, account)))
             for account in ("dns-api-manager", "dns-api-server")
         )
@@ -115,32 +111,32 @@ def run_cluster(folder: Path) -> Iterator[Cluster]:
             "POD_NAMESPACE": NAMESPACE,
         }
         manager = stack.enter_context(
-            spawn(*manager_args(manifests, folder, manager_gate.url, http_ports[0]), environment=environment)
+            spawn(*manager_args(manifests, folder, manager_proxy.url, http_ports[0]), environment=environment)
         )
         server = stack.enter_context(
             spawn(
-                *server_args(manifests, folder, server_gate.url, dns_port, http_ports[1]),
+                *server_args(manifests, folder, server_proxy.url, dns_port, http_ports[1]),
                 environment={"HOME": str(folder)},
             )
         )
         manager.stderr.read_until("webhook.listening")
         yield Cluster(
-            kubectl, manager, server, manager_gate, server_gate, dns_port, (http_ports[0], http_ports[1]), manifests
+            kubectl, manager, server, manager_proxy, server_proxy, dns_port, (http_ports[0], http_ports[1]), manifests
         )
 
 
 def install(kubectl: Command, manifests: list[Manifest]) -> None:
-    """Put into the API what the chart has and the API holds, definitions first, as helm does."""
+    """Apply the CRDs, then the chart objects that the embedded API server supports."""
     kubectl.ok("create", "namespace", NAMESPACE)
     crds = Path(__file__).parents[2] / "helm" / "crds"
     kubectl.ok("apply", "--server-side", "-f", str(crds))
     kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=20s")
-    kept = [each for each in manifests if each["kind"] in HELD]
+    kept = [each for each in manifests if each["kind"] in INSTALLED_KINDS]
     kubectl.ok("apply", "--server-side", "-f", "-", stdin=yaml.safe_dump_all(kept))
 
 
 def publish_server_endpoint(kubectl: Command, dns_port: int, address: str = "127.0.0.1") -> None:
-    """Say that one name server is ready, as the cluster's endpoint controller would."""
+    """Create an EndpointSlice with one ready name server."""
     endpoints = {
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
@@ -159,25 +155,25 @@ def publish_server_endpoint(kubectl: Command, dns_port: int, address: str = "127
 
 
 def manager_args(manifests: list[Manifest], folder: Path, url: str, http_port: int) -> list[str]:
-    """Return the manager's rendered arguments, with the places of a machine instead of those of a pod."""
+    """Return the manager's rendered arguments with local paths and addresses."""
     certificates = folder / "certificates"
     certificates.mkdir()
     CertificateAuthority().write(KeyPairFiles(certificates), serial=1)
-    places = {
+    overrides = {
         "--drain-delay": "0",
         "--webhook-cert-dir": str(certificates),
         "--webhook-listen": "127.0.0.1:0",
         "--metrics-listen": f"127.0.0.1:{http_port}",
     }
     return [
-        *_placed(container(manifests, "manager")["args"], places),
+        *_override(container(manifests, "manager")["args"], overrides),
         f"--kubeconfig={write_kubeconfig(folder / 'manager-kubeconfig', url)}",
     ]
 
 
 def server_args(manifests: list[Manifest], folder: Path, url: str, dns_port: int, http_port: int) -> list[str]:
-    """Return the name server's rendered arguments, likewise."""
-    places = {
+    """Return the name server's rendered arguments with local paths and addresses."""
+    overrides = {
         "--listen": f"127.0.0.1:{dns_port}",
         "--http": f"127.0.0.1:{http_port}",
         "--cache-dir": str(folder / "cache"),
@@ -185,7 +181,7 @@ def server_args(manifests: list[Manifest], folder: Path, url: str, dns_port: int
         "--drain-delay": "0",
     }
     return [
-        *_placed(container(manifests, "server")["args"], places),
+        *_override(container(manifests, "server")["args"], overrides),
         f"--kubeconfig={write_kubeconfig(folder / 'server-kubeconfig', url)}",
     ]
 
@@ -195,8 +191,8 @@ def _read(url: str) -> str:
         return str(answer.read(), "utf-8")
 
 
-def _placed(words: list[str], places: dict[str, str]) -> list[str]:
-    options = [each.partition("=")[0] for each in words]
+def _override(args: list[str], overrides: dict[str, str]) -> list[str]:
+    options = [each.partition("=")[0] for each in args]
     return [
-        f"{option}={places[option]}" if option in places else each for option, each in zip(options, words, strict=True)
+        f"{option}={overrides[option]}" if option in overrides else each for option, each in zip(options, args, strict=True)
     ]

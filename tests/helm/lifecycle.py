@@ -1,4 +1,4 @@
-"""A whole life of zones at every provider, from the first claim to the last deletion, with the chart and fakes of the providers."""
+"""Steps that create and delete zones on every provider in a chart installation."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ EXTERNAL = {"name": "external.dns.appthrust.io", "version": "v1alpha1"}
 
 
 class Cluster(Protocol):
-    """What the steps are taken on; `kubectl` has every right."""
+    """A cluster to run the steps on. `kubectl` has full permissions."""
 
     @property
     def kubectl(self) -> Command: ...
@@ -36,7 +36,7 @@ class Cluster(Protocol):
 
 
 def create_everything(cluster: Cluster) -> None:
-    """Take all steps but the last: everything is there, and Programmed where it can be; fails when a condition does not come."""
+    """Create zones, records and endpoints and wait for their conditions."""
     _hosted(cluster)
     _endpoint(cluster)
     _external(cluster)
@@ -70,7 +70,7 @@ def _hosted(cluster: Cluster) -> None:
 
 
 def _endpoint(cluster: Cluster) -> None:
-    """Published, then with an address less, which leaves a claim that it is withdrawn behind; and a waiver that fits nothing."""
+    """Publish a Service, remove an address to cause a RecordWithdrawal, and create an unmatched waiver."""
     endpoint = endpoint_key(ObjectKey("default", "shop")).name
     cluster.apply(load_balancer())
     _set_addresses(cluster, "192.0.2.80", "192.0.2.81")
@@ -82,7 +82,7 @@ def _endpoint(cluster: Cluster) -> None:
         "claimRef": {"name": "nothing", "uid": "none"},
         "specDigest": f"sha256:{'0' * 64}",
         "address": "192.0.2.81",
-        "reason": "It fits no claim.",
+        "reason": "Matches no RecordWithdrawal.",
         "reservationRef": {"group": "", "kind": "Service", "namespace": "default", "name": "shop", "uid": "none"},
     }
     cluster.apply(example("RecordWithdrawalWaiver", "waiver", **waiver))

@@ -1,4 +1,4 @@
-"""The chart's alerts and dashboards as data, and faults that alerts are for, planted into what a healthy product was scraped to show."""
+"""Load the chart's alerts and dashboards, and inject faults into metrics scraped from a healthy installation."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ DASHBOARDS: Final = sorted((CHART / "dashboards").glob("*.json"))
 ALERTS: Final = sorted((CHART / "files" / "alerts").glob("*.yaml"))
 SCRAPE_S: Final = 30.0
 PASSED_S: Final = 2 * 3600.0
-"""Longer than any range and any `for`."""
+"""Length of the simulated history, which exceeds every range selector and `for` duration."""
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """One rule; `for_s` is how long it has to hold."""
+    """An alerting rule. `for_s` is its `for` duration."""
 
     name: str
     node: Node
@@ -32,16 +32,16 @@ class Alert:
     annotations: Mapping[str, str]
 
     def fires(self, history: History) -> bool:
-        """Say whether it fires at the end of a history that lasts `PASSED_S`."""
+        """Return whether the alert is firing at the end of the history."""
         moments = int(self.for_s / SCRAPE_S)
         return all(evaluate(self.node, history, PASSED_S - number * SCRAPE_S) for number in range(moments + 1))
 
 
 @dataclass(frozen=True, slots=True)
 class InjectedFault:
-    """What happens to a series of each process that has it: its value, what it grows by in a minute, or that it is gone.
+    """An override for a metric: its initial value (None removes it) and its growth per minute.
 
-    `labels` say which of the series it is, or which comes into being: like one that is there, or with the labels that are said.
+    `labels` are merged into those of the scraped series, which may create new series.
     """
 
     series: str
@@ -61,7 +61,7 @@ def alerts() -> list[Alert]:
 
 
 def panels() -> Iterator[tuple[str, str, str]]:
-    """Yield title, expression and legend of all that dashboards show."""
+    """Yield the title, expression and legend of each dashboard query."""
     for path in DASHBOARDS:
         dashboard: Any = json.loads(path.read_text(encoding="utf-8"))
         for panel in dashboard["panels"]:
@@ -79,7 +79,7 @@ def expressions(path: Path) -> Iterator[str]:
 
 
 def build_history(scraped: Vector, *faults: InjectedFault) -> History:
-    """Return scrapes over `PASSED_S` of what stays as it was scraped, but for the faults."""
+    """Repeat a scrape for `PASSED_S` seconds with the faults applied."""
     history = {labels: _samples(value, 0.0) for labels, value in scraped.items()}
     for fault in faults:
         for labels in _affected(fault, scraped):
@@ -118,7 +118,7 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     ),
     "DnsApiTwoLead": (InjectedFault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
     "DnsApiReconcilesFail": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Forbidden"}, grows=10),),
-    # One key fails, at the longest interval that a queue has.
+    # One key keeps failing at the work queue's maximum backoff.
     "DnsApiUnexpectedErrors": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Unexpected"}, grows=0.2),),
     "DnsApiQueueGrows": (InjectedFault("dns_api_workqueue_depth", {"controller": "core"}, 200),),
     "DnsApiProviderFails": (
@@ -130,9 +130,9 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "DnsApiNotProgrammed": (
         InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderConflict"}, 1801),
     ),
-    # It was there when the manager started, so that nothing grows.
+    # The object predates the manager's start, so no counter increases.
     "DnsApiObjectsNotUnderstood": (InjectedFault("dns_api_informer_undecodable_objects", {"resource": "zones"}, 1),),
-    # One manager, at the longest interval that an informer tries again at.
+    # One manager keeps failing at the informer's maximum backoff.
     "DnsApiFollowingFails": (
         InjectedFault("dns_api_informer_failures_total", {"resource": "zones", "error": "Forbidden"}, grows=6.1),
     ),
@@ -150,13 +150,13 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "DnsApiSecondariesNotNotified": (InjectedFault("dns_api_server_notices_failed_total", grows=0.1),),
     "DnsApiZonesWithheld": (InjectedFault("dns_api_server_zones_withheld", value=1),),
 }
-"""What each alert is for, as small as it has to be noticed."""
+"""The smallest fault that must trigger each alert."""
 EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "another project's APIService": (
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1beta1.metrics.k8s.io"}, 1),
     ),
     "conflicts": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Conflict"}, grows=60),),
-    "claims that are on their way at every moment": (
+    "a steady stream of pending changes": (
         InjectedFault("dns_api_unprogrammed_objects", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 100),
         InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 300),
     ),
@@ -166,4 +166,4 @@ EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
         InjectedFault("dns_api_provider_calls_total", {"code": "ThrottledError"}, grows=1),
     ),
 }
-"""What nobody has to be told of."""
+"""Normal activity that must not trigger an alert."""

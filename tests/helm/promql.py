@@ -1,6 +1,6 @@
-"""As much of PromQL as the chart's alerts and dashboards use, parsed strictly; what it comes to is `promql_value`'s.
+"""A strict parser for the PromQL subset used by the chart's alerts and dashboards.
 
-Whatever is not used there is refused, so that a slip in an expression is a failure and never an empty answer.
+Other syntax is rejected, so a typo fails the test instead of producing an empty result.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ _RATE_INTERVAL_S: Final = 300.0
 
 
 class PromqlError(Exception):
-    """The expression is not one, or more than is understood here."""
+    """An invalid or unsupported expression."""
 
 
 @dataclass(frozen=True, slots=True)
 class Selector:
-    """The series that are asked for, with their present value or those of a range."""
+    """An instant or range vector selector."""
 
     name: str
     matchers: tuple[tuple[str, str, str], ...]
@@ -54,7 +54,7 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """Two sides and what is between them."""
+    """A binary operation."""
 
     operator: str
     left: Node
@@ -65,21 +65,21 @@ Node = Selector | Number | Call | Operation
 
 
 def parse(text: str) -> Node:
-    """Raises PromqlError."""
-    words, place = [], 0
-    while text[place:].strip():
-        if (found := _TOKEN.match(text, place)) is None:
-            raise PromqlError(f"{text}: found {text[place : place + 10]!r} at {place}")
-        words.append(found[1])
-        place = found.end()
-    parser = _Parser(words, text)
+    """Parse an expression, raising PromqlError if it is invalid or unsupported."""
+    tokens, offset = [], 0
+    while text[offset:].strip():
+        if (found := _TOKEN.match(text, offset)) is None:
+            raise PromqlError(f"{text}: unexpected {text[offset : offset + 10]!r} at offset {offset}")
+        tokens.append(found[1])
+        offset = found.end()
+    parser = _Parser(tokens, text)
     node = parser.operation(0)
     parser.end()
     return node
 
 
 def kept_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]:
-    """Return the labels that results have, when series have `labels_of` their name."""
+    """Return the result's label names. `labels_of` maps a metric name to its label names."""
     match node:
         case Selector():
             return labels_of(node.name)
@@ -98,7 +98,7 @@ def kept_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]:
 
 
 def missing_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]:
-    """Return the labels that are asked for where nothing has them: in matchers, and in what aggregations keep."""
+    """Return the labels in matchers and `by` clauses that the input series lack."""
     match node:
         case Selector():
             return {label for label, _, _ in node.matchers} - labels_of(node.name)
@@ -112,12 +112,12 @@ def missing_labels(node: Node, labels_of: Callable[[str], set[str]]) -> set[str]
 
 
 class _Parser:
-    """Reads words from left to right; operators bind as in PromQL."""
+    """A recursive descent parser with PromQL operator precedence."""
 
     _LEVELS: Final = (("or",), _COMPARISONS, ("+", "-"), ("*", "/"))
 
-    def __init__(self, words: Iterable[str], text: str) -> None:
-        self._words = list(words)
+    def __init__(self, tokens: Iterable[str], text: str) -> None:
+        self._tokens = list(tokens)
         self._text = text
 
     def operation(self, level: int) -> Node:
@@ -130,33 +130,33 @@ class _Parser:
         return left
 
     def end(self) -> None:
-        if self._words:
-            raise PromqlError(f"{self._text}: found {self._next!r} after its end")
+        if self._tokens:
+            raise PromqlError(f"{self._text}: unexpected trailing {self._next!r}")
 
     @property
     def _next(self) -> str:
-        return self._words[0] if self._words else ""
+        return self._tokens[0] if self._tokens else ""
 
     def _take(self, *allowed: str) -> str:
-        if not self._words or (allowed and self._next not in allowed):
-            raise PromqlError(f"{self._text}: found {self._next!r}, allowed: {' '.join(allowed) or 'more'}")
-        return self._words.pop(0)
+        if not self._tokens or (allowed and self._next not in allowed):
+            raise PromqlError(f"{self._text}: expected {' or '.join(allowed) or 'a token'}, got {self._next!r}")
+        return self._tokens.pop(0)
 
     def _term(self) -> Node:
-        word = self._take()
-        if word == "(":
+        token = self._take()
+        if token == "(":
             node = self.operation(0)
             self._take(")")
             return node
-        if word[0].isdigit():
-            return Number(float(word))
+        if token[0].isdigit():
+            return Number(float(token))
         if self._next in ("(", "by"):
-            return self._function(word)
-        return self._selector(word)
+            return self._function(token)
+        return self._selector(token)
 
     def _function(self, name: str) -> Call:
         if name not in _FUNCTIONS:
-            raise PromqlError(f"{self._text}: found {name}, allowed: {' '.join(sorted(_FUNCTIONS))}")
+            raise PromqlError(f"{self._text}: unsupported function {name}")
         by = []
         if self._next == "by":
             self._take()
@@ -173,7 +173,7 @@ class _Parser:
 
     def _selector(self, name: str) -> Selector:
         if re.fullmatch(r"[a-zA-Z_:][\w:]*", name) is None:
-            raise PromqlError(f"{self._text}: found {name!r}, allowed: the name of a series")
+            raise PromqlError(f"{self._text}: expected a metric name, got {name!r}")
         matchers = []
         if self._next == "{":
             self._take()
@@ -184,6 +184,6 @@ class _Parser:
                     break
         range_s = None
         if self._next.startswith("["):
-            word = self._take()
-            range_s = _RATE_INTERVAL_S if word == _RATE_INTERVAL else float(word[1:-2]) * UNITS_S[word[-2]]
+            token = self._take()
+            range_s = _RATE_INTERVAL_S if token == _RATE_INTERVAL else float(token[1:-2]) * UNITS_S[token[-2]]
         return Selector(name, tuple(matchers), range_s)

@@ -1,8 +1,4 @@
-"""What an expression is at one moment, as Prometheus would have it of the same samples.
-
-Increases are not extrapolated to the edges of their range. Series that begin within a range have no increase before their second sample,
-as with Prometheus.
-"""
+"""Evaluate PromQL instant queries. As in Prometheus, a rate needs at least two samples."""
 
 from __future__ import annotations
 
@@ -36,7 +32,7 @@ _AGGREGATE: Final[Mapping[str, Callable[[Sequence[float]], float]]] = {"sum": su
 
 
 def evaluate(node: Node, history: History, now_s: float) -> Vector:
-    """Return what an expression is at a moment; a constant has no labels."""
+    """Evaluate an expression at `now_s`. A scalar is returned as a series without labels."""
     match node:
         case Number():
             return {frozenset(): node.value}
@@ -49,7 +45,7 @@ def evaluate(node: Node, history: History, now_s: float) -> Vector:
 
 
 def parse_samples(exposition: str, **target: str) -> Vector:
-    """Return what a scrape of this text gives, with the labels of who was scraped."""
+    """Parse the Prometheus text format and add the target labels."""
     return {
         frozenset({"__name__": sample.name, **sample.labels, **target}.items()): sample.value
         for family in text_string_to_metric_families(exposition)
@@ -76,7 +72,7 @@ def _call(node: Call, history: History, now_s: float) -> Vector:
     last = node.arguments[-1]
     if node.name in OVER_TIME:
         if not isinstance(last, Selector) or last.range_s is None:
-            raise PromqlError(f"{node.name}: found no range, as in [5m]")
+            raise PromqlError(f"{node.name} requires a range such as [5m]")
         found = _within(last, history, now_s, last.range_s)
         over = _OVER_TIME[node.name]
         known = {_drop_name(labels): over(samples, last.range_s) for labels, samples in found}
@@ -134,7 +130,7 @@ _OVER_TIME: Final[Mapping[str, Callable[[Sequence[tuple[float, float]], float], 
 
 
 def _quantiles(part: float, buckets: Vector) -> Vector:
-    """Return the upper bound of the bucket that the quantile lies in: a bound is as much as anybody here wants to know."""
+    """Return the upper bound of the bucket containing the quantile, without interpolation."""
     groups: dict[Labels, list[tuple[float, float]]] = defaultdict(list)
     for labels, value in buckets.items():
         groups[frozenset(each for each in labels if each[0] != "le")].append((float(dict(labels)["le"]), value))

@@ -1,4 +1,4 @@
-"""What the rendered roles allow to a ServiceAccount, and whether they allow a request (rbac.authorization.k8s.io/v1)."""
+"""Compute the RBAC permissions that rendered roles grant and that API requests require."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 Manifest = Mapping[str, Any]
 _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch"}
-_OF_THE_CLUSTER: dict[tuple[str | None, str], list[Manifest]] = {
+_BUILTIN_ROLES: dict[tuple[str | None, str], list[Manifest]] = {
     ("kube-system", "extension-apiserver-authentication-reader"): [
         {
             "apiGroups": [""],
@@ -37,17 +37,17 @@ class Permission:
         name = f" {self.name}" if self.name else ""
         return f"{self.verb} {resource}{name}{f' in {self.namespace}' if self.namespace else ''}"
 
-    def covers(self, asked: Permission) -> bool:
-        """Say whether this right allows what is asked."""
+    def covers(self, requested: Permission) -> bool:
+        """Return whether this permission includes the requested one."""
         return (
-            (self.group, self.resource, self.verb) == (asked.group, asked.resource, asked.verb)
-            and self.namespace in (None, asked.namespace)
-            and self.name in (None, asked.name)
+            (self.group, self.resource, self.verb) == (requested.group, requested.resource, requested.verb)
+            and self.namespace in (None, requested.namespace)
+            and self.name in (None, requested.name)
         )
 
 
 def granted_permissions(manifests: Iterable[Manifest], account: str) -> frozenset[Permission]:
-    """Return everything that the bindings give to a ServiceAccount."""
+    """Return the permissions bound to a ServiceAccount."""
     return frozenset(_permissions(list(manifests), account))
 
 
@@ -68,8 +68,8 @@ def _permissions(manifests: list[Manifest], account: str) -> Iterator[Permission
 
 
 def _rules(manifests: list[Manifest], reference: Manifest, namespace: str | None) -> list[Manifest]:
-    if (namespace, reference["name"]) in _OF_THE_CLUSTER:
-        return _OF_THE_CLUSTER[namespace, reference["name"]]
+    if (namespace, reference["name"]) in _BUILTIN_ROLES:
+        return _BUILTIN_ROLES[namespace, reference["name"]]
     (role,) = (
         each
         for each in manifests
@@ -81,27 +81,27 @@ def _rules(manifests: list[Manifest], reference: Manifest, namespace: str | None
 
 
 def required_permission(method: str, target: str) -> Permission | None:
-    """Return what a request needs; None for discovery, which everybody may read."""
+    """Return the permission that a request needs, or None for discovery."""
     address = urlsplit(target)
-    words = [unquote(each) for each in address.path.strip("/").split("/")]
-    if words[0] == "api" and len(words) > 2:
-        group, words = "", words[2:]
-    elif words[0] == "apis" and len(words) > 3:
-        group, words = words[1], words[3:]
+    segments = [unquote(each) for each in address.path.strip("/").split("/")]
+    if segments[0] == "api" and len(segments) > 2:
+        group, segments = "", segments[2:]
+    elif segments[0] == "apis" and len(segments) > 3:
+        group, segments = segments[1], segments[3:]
     else:
         return None
     namespace = None
-    if words[0] == "namespaces" and len(words) > 2:
-        namespace, words = words[1], words[2:]
-    resource, name = words[0], words[1] if len(words) > 1 else None
-    if len(words) > 2:
-        resource = f"{resource}/{words[2]}"
+    if segments[0] == "namespaces" and len(segments) > 2:
+        namespace, segments = segments[1], segments[2:]
+    resource, name = segments[0], segments[1] if len(segments) > 1 else None
+    if len(segments) > 2:
+        resource = f"{resource}/{segments[2]}"
     verb = _verb(method, name, address.query)
     return Permission(group, resource, verb, namespace, name or _selected(address.query))
 
 
 def _selected(query: str) -> str | None:
-    """Return the one object that a field selector leaves: authorizers take it for the name."""
+    """Return the name in a `metadata.name` field selector, which RBAC treats as the resource name."""
     for selector in parse_qs(query).get("fieldSelector", []):
         if selector.startswith("metadata.name="):
             return selector.removeprefix("metadata.name=")

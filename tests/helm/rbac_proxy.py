@@ -1,7 +1,4 @@
-"""A gate in front of an API server that lets through only what rendered roles allow, and remembers what was asked.
-
-Speaks for the authorizer of a real cluster where the server behind has none. Each client has a gate of its own.
-"""
+"""A proxy that enforces one client's RBAC permissions and records which were used."""
 
 from __future__ import annotations
 
@@ -29,14 +26,14 @@ _WATCH_LIMIT_S = 3600.0
 class RbacProxy:
     """An asynchronous context manager that listens on a free port of the loopback."""
 
-    def __init__(self, upstream: str, rights: frozenset[Permission]) -> None:
+    def __init__(self, upstream: str, permissions: frozenset[Permission]) -> None:
         self._upstream = upstream
-        self._rights = rights
+        self._permissions = permissions
         self.used: set[Permission] = set()
-        """Rights that something needed."""
+        """Granted permissions that a request used."""
         self.refused: set[Permission] = set()
-        """What was asked for without a right."""
-        # A watch is over when its client is gone, whatever the server behind has to say yet.
+        """Permissions that denied requests would have needed."""
+        # Cancel an upstream watch when its client disconnects.
         self._runner = web.AppRunner(
             _application(self), access_log=None, shutdown_timeout=0.1, handler_cancellation=True
         )
@@ -61,15 +58,15 @@ class RbacProxy:
             await self._session.close()
 
     async def forward(self, request: web.Request) -> web.StreamResponse:
-        """Answer a request: with 403 when no right covers it, otherwise with what the server behind says."""
-        asked = required_permission(request.method, request.raw_path)
-        if asked is not None and not self._allows(asked):
-            return _forbidden(asked)
+        """Forward an authorized request, or respond with 403."""
+        required = required_permission(request.method, request.raw_path)
+        if required is not None and not self._allows(required):
+            return _forbidden(required)
         assert self._session is not None
         body = await request.read()
-        if asked is not None and request.content_type == _APPLY and not await self._exists(request.raw_path):
-            # An apply that makes the object needs the right to create it, too.
-            creates = Permission(asked.group, asked.resource, "create", asked.namespace)
+        if required is not None and request.content_type == _APPLY and not await self._exists(request.raw_path):
+            # An apply that creates the object also needs `create`.
+            creates = Permission(required.group, required.resource, "create", required.namespace)
             if not self._allows(creates):
                 return _forbidden(creates)
         headers = {name: value for name, value in request.headers.items() if name.lower() not in _DROPPED}
@@ -79,17 +76,17 @@ class RbacProxy:
             kept = {name: value for name, value in answer.headers.items() if name.lower() not in _DROPPED}
             response = web.StreamResponse(status=answer.status, headers=kept)
             await response.prepare(request)
-            with contextlib.suppress(ConnectionResetError):  # the client ends watches when it likes
+            with contextlib.suppress(ConnectionResetError):  # The client may close a watch at any time.
                 async for chunk in answer.content.iter_any():
                     await response.write(chunk)
                 await response.write_eof()
             return response
 
-    def _allows(self, asked: Permission) -> bool:
-        covering = {right for right in self._rights if right.covers(asked)}
+    def _allows(self, required: Permission) -> bool:
+        covering = {permission for permission in self._permissions if permission.covers(required)}
         self.used |= covering
         if not covering:
-            self.refused.add(asked)
+            self.refused.add(required)
         return bool(covering)
 
     async def _exists(self, target: str) -> bool:
@@ -100,21 +97,21 @@ class RbacProxy:
             return answer.status == 200
 
 
-def _application(gate: RbacProxy) -> web.Application:
+def _application(proxy: RbacProxy) -> web.Application:
     application = web.Application(client_max_size=64 * 1024 * 1024)
-    application.router.add_route("*", "/{rest:.*}", gate.forward)
+    application.router.add_route("*", "/{rest:.*}", proxy.forward)
     return application
 
 
-def _forbidden(asked: Permission) -> web.Response:
-    message = f"the rendered roles do not allow: {asked}"
+def _forbidden(required: Permission) -> web.Response:
+    message = f"the rendered roles do not allow: {required}"
     status = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "Forbidden", "code": 403}
     return web.json_response({**status, "message": message, "metadata": {}}, status=403)
 
 
 @contextmanager
 def background_loop() -> Iterator[asyncio.AbstractEventLoop]:
-    """Give an event loop that runs in a thread of its own, for tests that wait for programs; fails when tasks are left on it."""
+    """Run an event loop in a thread. Fail if tasks remain on exit."""
     loop = asyncio.new_event_loop()
     thread = threading.Thread(target=loop.run_forever, name="gates", daemon=True)
     thread.start()
@@ -129,7 +126,7 @@ def background_loop() -> Iterator[asyncio.AbstractEventLoop]:
 
 
 def write_kubeconfig(path: Path, url: str) -> Path:
-    """Write how to get to a server without credentials."""
+    """Write a kubeconfig without credentials."""
     configuration = {
         "apiVersion": "v1",
         "kind": "Config",

@@ -1,4 +1,4 @@
-"""What the chart renders: for every combination of switches, valid objects and nothing that a switch has off."""
+"""Chart rendering and value validation."""
 
 from __future__ import annotations
 
@@ -97,40 +97,38 @@ def _matrix() -> Iterator[tuple[str, ...]]:
 MATRIX = list(_matrix())
 
 
-def test_the_chart_passes_lint() -> None:
+def test_chart_passes_lint() -> None:
     done = helm("lint", "--strict", str(CHART), *(f"--set={each}" for each in ALL_ENABLED))
     assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("settings", MATRIX, ids=lambda settings: ",".join(settings)[-70:])
-def test_every_object_is_valid_and_stands_once(settings: tuple[str, ...]) -> None:
+def test_rendered_objects_are_valid_and_unique(settings: tuple[str, ...]) -> None:
     manifests = render(*settings)
     assert [
-        fault for each in manifests for fault in (f"{each['kind']}: {text}" for text in validate_object(each))
+        error for each in manifests for error in (f"{each['kind']}: {text}" for text in validate_object(each))
     ] == []
-    places = [(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]) for each in manifests]
-    assert len(places) == len(set(places))
+    ids = [(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]) for each in manifests]
+    assert len(ids) == len(set(ids))
 
 
 @pytest.mark.parametrize("name", PROVIDERS)
-def test_a_provider_that_is_off_is_named_in_nothing_but_its_flags(name: str) -> None:
+def test_disabled_provider_appears_only_in_manager_flags(name: str) -> None:
     others = [each for each in PROVIDERS if each != name]
     # The policy always covers HostedZones, so none can be planted before the provider is enabled.
     manifests = [each for each in render(*only_providers(*others)) if each["kind"] != "ValidatingAdmissionPolicy"]
     off = {f"--{name}-controller-enabled=false", f"--{name}-endpoint-conversion-enabled=false"}
     assert off <= set(container(manifests, "manager")["args"])
-    told = {
-        text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}" in text or f"{name}ident" in text
-    }
-    assert told == off
+    mentions = {text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}" in text or f"{name}ident" in text}
+    assert mentions == off
 
 
-def test_without_hosted_there_is_no_name_server() -> None:
+def test_name_server_is_omitted_when_hosted_is_disabled() -> None:
     assert all("dns-api-server" not in text for text in strings(render(*ALL_ENABLED, "providers.hosted.enabled=false")))
 
 
 @pytest.mark.parametrize("name", PROVIDERS)
-def test_a_provider_that_is_on_has_all_that_it_needs(name: str) -> None:
+def test_enabled_provider_renders_flags_and_api_objects(name: str) -> None:
     manifests = render(*only_providers(name))
     args = container(manifests, "manager")["args"]
     assert {f"--{name}-controller-enabled=true", f"--{name}-endpoint-conversion-enabled=true"} <= set(args)
@@ -140,7 +138,7 @@ def test_a_provider_that_is_on_has_all_that_it_needs(name: str) -> None:
 
 
 @pytest.mark.parametrize("chosen", [(), ("cloudflare", "route53"), PROVIDERS], ids=str)
-def test_admission_covers_every_kind_of_the_providers_that_are_on(chosen: tuple[str, ...]) -> None:
+def test_webhooks_cover_every_kind_of_enabled_providers(chosen: tuple[str, ...]) -> None:
     own = [kind for each in REGISTRATIONS if each.name in chosen for kind in each.kinds]
     hooks = AdmissionHandlers(NullReader(), [*ENDPOINT_KINDS, *own]).hooks()
     configuration = find_object(render(*only_providers(*chosen)), "ValidatingWebhookConfiguration", "dns-api")
@@ -149,7 +147,7 @@ def test_admission_covers_every_kind_of_the_providers_that_are_on(chosen: tuple[
     assert {each["failurePolicy"] for each in rendered.values()} == {"Fail"}
 
 
-def test_admission_spares_only_what_the_installation_itself_writes() -> None:
+def test_webhooks_exempt_only_writes_by_the_chart() -> None:
     configuration = find_object(render(*only_providers("route53")), "ValidatingWebhookConfiguration", "dns-api")
     conditions = {
         each["name"]: [condition["expression"] for condition in each["matchConditions"]]
@@ -157,17 +155,17 @@ def test_admission_spares_only_what_the_installation_itself_writes() -> None:
         if "matchConditions" in each
     }
     changed = "request.operation == 'CREATE' || object.spec != oldObject.spec"
-    strange = "request.operation != 'CREATE' || request.name != '%s'"
+    not_bundled = "request.operation != 'CREATE' || request.name != '%s'"
     assert conditions == {
-        "providers.validate.dns.appthrust.io": [changed, strange % "route53.dns.appthrust.io"],
+        "providers.validate.dns.appthrust.io": [changed, not_bundled % "route53.dns.appthrust.io"],
         "endpointprovidercapabilities.validate.endpoint.dns.appthrust.io": [
             changed,
-            strange % "route53.dns.appthrust.io-v1alpha1",
+            not_bundled % "route53.dns.appthrust.io-v1alpha1",
         ],
     }
 
 
-def test_another_namespace_reaches_every_place_that_names_one() -> None:
+def test_release_namespace_is_used_everywhere() -> None:
     done = template(*ALL_ENABLED, namespace="elsewhere")
     assert done.returncode == 0
     assert NAMESPACE not in done.stdout
@@ -176,7 +174,7 @@ def test_another_namespace_reaches_every_place_that_names_one() -> None:
     assert {hook["clientConfig"]["service"]["namespace"] for hook in hooks} == {"elsewhere"}
 
 
-def test_without_the_webhook_service_nothing_is_converted() -> None:
+def test_disabling_webhook_service_disables_conversion_apis() -> None:
     manifests = render(*NO_WEBHOOK)
     for kind in ("APIService", "EndpointProviderCapability", "ValidatingWebhookConfiguration", "Certificate"):
         assert names(manifests, kind) == set(), kind
@@ -186,14 +184,14 @@ def test_without_the_webhook_service_nothing_is_converted() -> None:
     assert not any("webhook" in text for text in strings(manager))
 
 
-def test_the_conversion_of_route53_has_a_switch_of_its_own() -> None:
+def test_route53_conversion_api_can_be_disabled_separately() -> None:
     manifests = render("providers.route53.endpoint.conversionAPI.enabled=false")
     assert "--route53-endpoint-conversion-enabled=false" in container(manifests, "manager")["args"]
     assert "v1alpha1.endpoint.route53.dns.appthrust.io" not in names(manifests, "APIService")
     assert "route53.dns.appthrust.io" in names(manifests, "Provider")
 
 
-def test_a_certificate_of_ones_own_needs_no_cert_manager() -> None:
+def test_custom_certificate_does_not_need_cert_manager() -> None:
     manifests = render(*OWN_CERTIFICATE)
     assert not any("cert-manager" in text for text in strings(manifests))
     hooks = find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")["webhooks"]
@@ -231,8 +229,8 @@ def test_a_certificate_of_ones_own_needs_no_cert_manager() -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else ",".join(value)[-50:],
 )
-def test_settings_that_cannot_work_are_refused_with_their_name(settings: tuple[str, ...], told: str) -> None:
-    assert told in render_error(*settings)
+def test_invalid_values_are_rejected_by_name(settings: tuple[str, ...], message: str) -> None:
+    assert message in render_error(*settings)
 
 
 def test_every_value_is_in_the_schema() -> None:
@@ -253,7 +251,7 @@ def test_every_value_is_in_the_schema() -> None:
     assert list(missing(values, schema, "")) == []
 
 
-def test_pods_run_with_as_little_as_they_can() -> None:
+def test_pods_have_restricted_security_context() -> None:
     manifests = render(*ALL_ENABLED)
     for component in ("manager", "server"):
         pod = find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]["template"]["spec"]
@@ -273,7 +271,7 @@ def test_only_a_privileged_port_adds_a_capability() -> None:
     assert security["allowPrivilegeEscalation"] is False
 
 
-def test_several_replicas_are_spread_and_leave_one_at_a_time() -> None:
+def test_replicas_have_spread_constraints_and_disruption_budget() -> None:
     manifests = render(*only_providers("hosted"))
     for component in ("manager", "server"):
         deployment = find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]
@@ -285,7 +283,7 @@ def test_several_replicas_are_spread_and_leave_one_at_a_time() -> None:
     assert names(alone, "PodDisruptionBudget") == {"dns-api-server"}
 
 
-def test_selectors_select_the_pods_they_are_for() -> None:
+def test_service_selectors_match_only_their_component() -> None:
     manifests = render(*ALL_ENABLED)
     labels = {
         component: find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]["template"]["metadata"][
@@ -304,7 +302,7 @@ def test_selectors_select_the_pods_they_are_for() -> None:
         assert not selector.items() <= labels[other].items()
 
 
-def test_services_name_ports_that_containers_have() -> None:
+def test_service_target_ports_exist_in_container() -> None:
     manifests = render(*ALL_ENABLED)
     ports = {(each["name"], each["protocol"]) for each in container(manifests, "server")["ports"]}
     for service in ("dns-api-server", "dns-api-server-metrics"):
@@ -312,7 +310,7 @@ def test_services_name_ports_that_containers_have() -> None:
             assert (port["targetPort"], port["protocol"]) in ports
 
 
-def test_pods_listen_on_all_addresses_of_both_versions_of_ip() -> None:
+def test_pods_listen_on_dual_stack_wildcard_address() -> None:
     manifests = render(*ALL_ENABLED)
     listeners = [
         each.partition("=")[2]
@@ -324,7 +322,7 @@ def test_pods_listen_on_all_addresses_of_both_versions_of_ip() -> None:
 
 
 @pytest.mark.parametrize(("settings", "port"), [((), "webhook"), (NO_WEBHOOK, "http")])
-def test_a_manager_is_asked_whether_it_is_well_where_it_answers(settings: tuple[str, ...], port: str) -> None:
+def test_manager_probes_use_a_listening_port(settings: tuple[str, ...], port: str) -> None:
     manager = container(render(*settings), "manager")
     probes = [manager[f"{name}Probe"]["httpGet"] for name in ("startup", "liveness", "readiness")]
     assert {each["port"] for each in probes} == {port}
@@ -332,7 +330,7 @@ def test_a_manager_is_asked_whether_it_is_well_where_it_answers(settings: tuple[
     assert port in {each["name"] for each in manager["ports"]}
 
 
-def test_ports_can_be_others_and_everything_that_names_them_follows() -> None:
+def test_custom_ports_propagate_to_all_objects() -> None:
     settings = ("manager.httpPort=8081", "manager.webhookPort=9444", "providers.hosted.server.httpPort=8082")
     manifests = render(*ALL_ENABLED, *settings)
     ports = set(numbers([each for each in manifests if each["kind"] in ("Deployment", "Service", "NetworkPolicy")]))
@@ -342,7 +340,7 @@ def test_ports_can_be_others_and_everything_that_names_them_follows() -> None:
     assert find_object(manifests, "Service", "dns-api-webhook-service")["spec"]["ports"][0]["targetPort"] == 9444
 
 
-def test_the_service_of_name_servers_takes_what_load_balancers_need() -> None:
+def test_name_server_service_supports_load_balancer_settings() -> None:
     spec = find_object(render(*ALL_ENABLED, *REACHABLE), "Service", "dns-api-server")["spec"]
     assert {(each["protocol"], each["port"], each["nodePort"]) for each in spec["ports"]} == {
         ("UDP", 53, 30053),
@@ -356,17 +354,17 @@ def test_the_service_of_name_servers_takes_what_load_balancers_need() -> None:
     assert spec["ipFamilies"] == ["IPv4", "IPv6"]
 
 
-def test_a_port_of_the_node_leads_to_the_pod_for_both_transports() -> None:
+def test_host_port_applies_to_udp_and_tcp() -> None:
     manifests = render(*only_providers("hosted"), "providers.hosted.server.hostPort=53")
     ports = {
         (each["protocol"], each["containerPort"], each.get("hostPort"))
         for each in container(manifests, "server")["ports"]
     }
     assert {("UDP", 5353, 53), ("TCP", 5353, 53)} <= ports
-    assert strategy(manifests, "server") == (1, 0), "a second pod has no place beside the first"
+    assert strategy(manifests, "server") == (1, 0), "a surge pod would conflict on the host port"
 
 
-def test_pods_with_the_network_of_the_node_find_the_cluster_and_can_be_replaced() -> None:
+def test_host_network_pods_use_cluster_dns_and_do_not_surge() -> None:
     manifests = render(*ALL_ENABLED, *ON_NODES)
     for component in ("manager", "server"):
         pod = find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]["template"]["spec"]
@@ -375,37 +373,37 @@ def test_pods_with_the_network_of_the_node_find_the_cluster_and_can_be_replaced(
         assert strategy(manifests, component) == (1, 0)
 
 
-def test_labels_for_all_reach_every_object_and_pod_and_no_selector() -> None:
+def test_common_labels_apply_to_objects_and_pods_but_not_selectors() -> None:
     manifests = render(*ALL_ENABLED, *LABELLED)
     for each in manifests:
         assert each["metadata"]["labels"].get("team") == "dns", each["metadata"]["name"]
     for component, tier in (("manager", "control"), ("server", "data")):
         deployment = find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]
         assert {"team": "dns", "tier": tier}.items() <= deployment["template"]["metadata"]["labels"].items()
-        assert "team" not in deployment["selector"]["matchLabels"], "it can never be changed"
+        assert "team" not in deployment["selector"]["matchLabels"], "selectors are immutable"
 
 
-def test_providers_are_what_the_product_says_whatever_labels_they_have() -> None:
+def test_provider_specs_match_registrations_when_labels_are_set() -> None:
     manifests = render(*ALL_ENABLED, *LABELLED)
     for each in REGISTRATIONS:
         made = each.provider_manifest()
         assert find_object(manifests, "Provider", made["metadata"]["name"])["spec"] == made["spec"]
 
 
-def test_a_pod_that_is_not_well_keeps_no_node_from_being_drained() -> None:
+def test_disruption_budget_allows_evicting_unhealthy_pods() -> None:
     manifests = render(*only_providers("hosted"))
     for component in ("manager", "server"):
         budget = find_object(manifests, "PodDisruptionBudget", f"dns-api-{component}")["spec"]
         assert (budget["maxUnavailable"], budget["unhealthyPodEvictionPolicy"]) == (1, "AlwaysAllow")
 
 
-def test_the_same_values_give_the_same_objects() -> None:
-    """Nothing is drawn at random or asked of the cluster, so GitOps tools and upgrades find no difference that is none."""
+def test_rendering_is_deterministic() -> None:
+    """Random values or cluster lookups would cause spurious GitOps diffs."""
     again = template(*ALL_ENABLED)
     assert again.stdout == render_text(*ALL_ENABLED)
 
 
-def test_labels_that_follow_a_release_are_not_selected_by() -> None:
+def test_selectors_exclude_release_specific_labels() -> None:
     manifests = render(*ALL_ENABLED)
     for each in manifests:
         if each["kind"] in ("Deployment", "PodDisruptionBudget"):
@@ -415,7 +413,7 @@ def test_labels_that_follow_a_release_are_not_selected_by() -> None:
             }
 
 
-def test_spans_are_sent_where_the_values_say_and_nowhere_else() -> None:
+def test_traces_endpoint_flag_is_set_only_when_configured() -> None:
     url = "http://collector:4318/v1/traces"
     assert f"--traces-endpoint={url}" in container(render(f"tracing.endpoint={url}"), "manager")["args"]
     assert not any("traces" in each for each in container(render(), "manager")["args"])

@@ -1,4 +1,4 @@
-"""Every two choices that the values leave, together: what is rendered can work, or is refused with the name of the value."""
+"""Pairwise tests of chart values: each combination renders consistent objects or is rejected."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import yaml
 
 from tests.helm.chart import ALL_ENABLED, container, only_providers, render_error
 from tests.helm.consistency import check_consistency
-from tests.helm.validation import validate_object as faults_of_kind
+from tests.helm.validation import validate_object as schema_errors
 from tools.chart import NAMESPACE, Manifest, render, template
 
 SERVER: Final = "providers.hosted.server"
@@ -20,13 +20,13 @@ SERVICE: Final = f"{SERVER}.service"
 TLS: Final = f"{SERVER}.tls"
 PEM: Final = "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCg=="
 SECRETS: Final = ("own-webhook", "keys", "cookies", "dns-api-server-tls")
-"""Those that whoever installs the chart has to bring, by the comments of the values."""
+"""Secrets that the user must provide, according to values.yaml."""
 OWN_CERTIFICATE: Final = (
     f"webhook.certManager.enabled=false,webhook.tls.secretName=own-webhook,webhook.tls.caBundle={PEM}"
 )
 ON_NODE: Final = f"{SERVER}.hostNetwork=true,{SERVER}.httpPort=8081"
 Choices = dict[str, tuple[str, ...]]
-OF_ALL: Final[Choices] = {
+COMMON: Final[Choices] = {
     "route53": ("", "providers.route53.enabled=false", "providers.route53.endpoint.conversionAPI.enabled=false"),
     "cloudflare": (
         "",
@@ -78,8 +78,8 @@ OF_ALL: Final[Choices] = {
         ),
     ),
 }
-WITHOUT_SERVERS: Final[Choices] = OF_ALL | {"webhook": ("", "webhook.service.enabled=false", OWN_CERTIFICATE)}
-WITH_SERVERS: Final[Choices] = OF_ALL | {
+WITHOUT_SERVERS: Final[Choices] = COMMON | {"webhook": ("", "webhook.service.enabled=false", OWN_CERTIFICATE)}
+WITH_SERVERS: Final[Choices] = COMMON | {
     "hosted": ("providers.hosted.enabled=true",),
     "external": ("", "providers.external.enabled=true"),
     "servers": (
@@ -107,8 +107,7 @@ WITH_SERVERS: Final[Choices] = OF_ALL | {
         f"{SERVICE}.externalIPs={{192.0.2.53}},{SERVICE}.ipFamilyPolicy=PreferDualStack",
     ),
 }
-REFUSED: Final = {(f"{SERVER}.port=53", ON_NODE), (ON_NODE, f"{TLS}.enabled=true,{TLS}.port=853")}
-"""Pairs that the chart refuses."""
+INVALID_PAIRS: Final = {(f"{SERVER}.port=53", ON_NODE), (ON_NODE, f"{TLS}.enabled=true,{TLS}.port=853")}
 Pair = tuple[tuple[int, str], tuple[int, str]]
 
 
@@ -116,21 +115,21 @@ def _pairs(row: Sequence[str]) -> set[Pair]:
     return set(itertools.combinations(enumerate(row), 2))
 
 
-def _is_refused(row: Sequence[str]) -> bool:
-    return any(set(pair) <= set(row) for pair in REFUSED)
+def _is_invalid(row: Sequence[str]) -> bool:
+    return any(set(pair) <= set(row) for pair in INVALID_PAIRS)
 
 
 def rows(choices: Choices) -> Iterator[tuple[str, ...]]:
-    """Yield few rows, of one choice each, in which every two choices that can be together are."""
+    """Yield a small set of value combinations that covers every valid pair of choices."""
     draw = random.Random(1)
     values = tuple(choices.values())
     wanted: set[Pair] = set()
     for (one, left), (other, right) in itertools.combinations(enumerate(values), 2):
-        wanted |= {((one, a), (other, b)) for a in left for b in right if not _is_refused((a, b))}
+        wanted |= {((one, a), (other, b)) for a in left for b in right if not _is_invalid((a, b))}
     while wanted:
         fixed = dict(min(wanted))
         drawn = [tuple(fixed.get(place, draw.choice(each)) for place, each in enumerate(values)) for _ in range(60)]
-        best = max((row for row in drawn if not _is_refused(row)), key=lambda row: len(_pairs(row) & wanted))
+        best = max((row for row in drawn if not _is_invalid(row)), key=lambda row: len(_pairs(row) & wanted))
         wanted -= _pairs(best)
         yield best
 
@@ -139,7 +138,7 @@ ROWS: Final = [*rows(WITHOUT_SERVERS), *rows(WITH_SERVERS)]
 
 
 def rendered(row: Sequence[str]) -> list[Manifest]:
-    """Return the objects that a row becomes, in the namespace that it says."""
+    """Render a combination of values. A `namespace=` entry sets the release namespace."""
     namespaces = [each.removeprefix("namespace=") for each in row if each.startswith("namespace=")]
     settings = [each for each in row if each and not each.startswith("namespace=")]
     done = template(*settings, namespace=next(iter(namespaces), NAMESPACE))
@@ -149,12 +148,12 @@ def rendered(row: Sequence[str]) -> list[Manifest]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("row", ROWS, ids=range(len(ROWS)))
-def test_what_is_rendered_fits_together(row: tuple[str, ...]) -> None:
+def test_rendered_objects_are_consistent(row: tuple[str, ...]) -> None:
     manifests = rendered(row)
     assert [*check_consistency(manifests, SECRETS)] == [], row
-    assert [f"{each['kind']}: {fault}" for each in manifests for fault in faults_of_kind(each)] == []
-    places = [(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]) for each in manifests]
-    assert len(places) == len(set(places)), row
+    assert [f"{each['kind']}: {error}" for each in manifests for error in schema_errors(each)] == []
+    ids = [(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]) for each in manifests]
+    assert len(ids) == len(set(ids)), row
 
 
 @pytest.mark.parametrize(
@@ -230,17 +229,17 @@ def test_what_is_rendered_fits_together(row: tuple[str, ...]) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else ",".join(value)[-50:],
 )
-def test_what_cannot_work_is_refused_with_the_name_of_its_value(settings: tuple[str, ...], told: str) -> None:
-    assert told in render_error(*only_providers("hosted"), *settings)
+def test_conflicting_values_are_rejected_by_name(settings: tuple[str, ...], message: str) -> None:
+    assert message in render_error(*only_providers("hosted"), *settings)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("component", ["manager", SERVER])
-def test_no_option_that_the_chart_gives_itself_is_taken_twice(component: str) -> None:
+def test_extra_args_cannot_repeat_flags_set_by_the_chart(component: str) -> None:
     for word in container(render(*ALL_ENABLED), component.rpartition(".")[2])["args"][1:]:
         option = word.partition("=")[0]
         if option in ("--listen", "--tls-listen"):
-            continue  # one more of them is another address
+            continue  # These flags are repeatable.
         assert f"{component}.extraArgs: found {option}" in render_error(
             *ALL_ENABLED, f"{component}.extraArgs={{{option}=x}}"
         )
@@ -258,5 +257,5 @@ def test_no_option_that_the_chart_gives_itself_is_taken_twice(component: str) ->
     ],
     ids=lambda value: value[0],
 )
-def test_what_works_is_not_refused(settings: tuple[str, ...]) -> None:
+def test_unusual_valid_values_are_accepted(settings: tuple[str, ...]) -> None:
     assert render(*only_providers("hosted"), *settings)

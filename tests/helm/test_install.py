@@ -1,7 +1,6 @@
-"""`helm install`, `upgrade` and `uninstall` of the chart against an API server.
+"""`helm install`, `upgrade` and `uninstall` against an API server.
 
-By default the embedded one, with the kinds that it lacks added; DNS_API_KUBE_URL and DNS_API_KUBE_TOKEN aim this at a real one:
-`python -m tests.cluster DIRECTORY tests/helm/test_install.py`.
+Uses the embedded server by default. For a real one, run `python -m tests.cluster tests/helm/test_install.py`.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ from tools.chart import BIN, CHART, KUSTOMIZE, NAMESPACE, Manifest, render
 
 REAL_URL = os.environ.get("DNS_API_KUBE_URL", "")
 REAL_TOKEN = os.environ.get("DNS_API_KUBE_TOKEN", "")
-FURTHER = (
+EXTRA_KINDS = (
     ("apps", "Deployment", "deployments", True),
     ("policy", "PodDisruptionBudget", "poddisruptionbudgets", True),
     ("networking.k8s.io", "NetworkPolicy", "networkpolicies", True),
@@ -48,8 +47,8 @@ FOREIGN = (
 )
 
 
-def further_kind(group: str, kind: str, plural: str, namespaced: bool) -> Resource:
-    """Return a kind that the embedded API does not have by itself, with any content."""
+def extra_kind(group: str, kind: str, plural: str, namespaced: bool) -> Resource:
+    """Return a schemaless resource for a kind that the embedded API server lacks."""
     return Resource(
         group=group,
         version="v1",
@@ -85,7 +84,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]
         return
     with pytest.MonkeyPatch.context() as patch, background_loop() as loop:
         patch.setattr(
-            "standalone.registry.BUILTIN_RESOURCES", (*BUILTIN_RESOURCES, *(further_kind(*each) for each in FURTHER))
+            "standalone.registry.BUILTIN_RESOURCES", (*BUILTIN_RESOURCES, *(extra_kind(*each) for each in EXTRA_KINDS))
         )
         api = InsecureApiServer(tmp_path_factory.mktemp("api"))
         asyncio.run_coroutine_threadsafe(api.start(), loop).result(30)
@@ -121,7 +120,7 @@ def kubectl(home: Path) -> Command:
 
 @pytest.fixture
 def chart(tmp_path: Path) -> str:
-    """The chart for a server of any version: one that was built from modules does not know its own."""
+    """Copy the chart without `kubeVersion`, because a server built from source may not report its version."""
     copy = shutil.copytree(CHART, tmp_path / "dns-api")
     lines = (copy / "Chart.yaml").read_text(encoding="utf-8").splitlines()
     (copy / "Chart.yaml").write_text("\n".join(line for line in lines if not line.startswith("kubeVersion")))
@@ -132,10 +131,10 @@ def sets(settings: tuple[str, ...]) -> list[str]:
     return [f"--set={each}" for each in settings]
 
 
-def test_a_release_with_everything_is_installed_and_removed(home: Path, kubectl: Command, chart: str) -> None:
+def test_full_release_installs_upgrades_and_uninstalls(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
-    said = helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
-    assert "Providers: cloudflare, external, hosted, route53" in said
+    notes = helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
+    assert "Providers: cloudflare, external, hosted, route53" in notes
 
     manifests = render(*ALL_ENABLED)
     for kind in sorted({each["kind"] for each in manifests}):
@@ -143,18 +142,18 @@ def test_a_release_with_everything_is_installed_and_removed(home: Path, kubectl:
         found = kubectl.json("get", plural, "-A")["items"]
         assert names(manifests, kind) <= {each["metadata"]["name"] for each in found}, kind
 
-    # No manager runs, so a webhook that were asked about what stays the same would fail this.
+    # No manager is running, so this fails if unchanged objects trigger a webhook.
     helm.ok("upgrade", "dns-api", chart, "--timeout=25s", "--set=manager.replicas=3", *sets(ALL_ENABLED))
     assert kubectl.with_namespace(NAMESPACE).json("get", "deployment", "dns-api-manager")["spec"]["replicas"] == 3
 
     assert helm.ok("uninstall", "dns-api", "--timeout=25s") == 'release "dns-api" uninstalled\n'
     assert kubectl.ok("get", "providers,validatingwebhookconfigurations", "-o", "name") == ""
-    assert "zones.dns.appthrust.io" in kubectl.ok("get", "crd", "-o", "name"), "definitions stay, and claims with them"
+    assert "zones.dns.appthrust.io" in kubectl.ok("get", "crd", "-o", "name"), "uninstall must keep the CRDs"
 
 
-@pytest.mark.skipif(not REAL_URL, reason="only a real server judges what the kinds of the cluster may say")
-def test_a_real_server_takes_whatever_any_two_choices_render(kubectl: Command) -> None:
-    """Each different object once; all of them in one dry run, which leaves nothing behind."""
+@pytest.mark.skipif(not REAL_URL, reason="only a real API server validates built-in kinds")
+def test_real_server_accepts_all_pairwise_value_combinations(kubectl: Command) -> None:
+    """Validate every distinct object in one server-side dry run."""
     for namespace in {NAMESPACE, "zones"} - set(
         kubectl.ok("get", "namespaces", "-o", "name").replace("namespace/", "").split()
     ):
@@ -164,25 +163,25 @@ def test_a_real_server_takes_whatever_any_two_choices_render(kubectl: Command) -
     assert len(items) > 200
     dry = ("apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-")
     done = kubectl.run(*dry, stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-    assert done.code == 0, done.stderr  # a warning is none: externalIPs are going out of fashion
+    assert done.code == 0, done.stderr  # Deprecation warnings for externalIPs are expected.
 
 
-@pytest.mark.skipif(not REAL_URL, reason="only a real server judges pods by the level of their namespace")
-def test_pods_that_stay_off_the_node_fit_the_level_restricted(kubectl: Command) -> None:
+@pytest.mark.skipif(not REAL_URL, reason="only a real API server enforces Pod Security Standards")
+def test_pods_meet_restricted_standard_without_host_networking(kubectl: Command) -> None:
     kubectl.ok("create", "namespace", "restricted")
     kubectl.ok("label", "namespace", "restricted", "pod-security.kubernetes.io/enforce=restricted")
     dry = ("create", "--dry-run=server", "--validate=false", "-f", "-")
-    judged = 0
+    checked = 0
     for text in {json.dumps(pod) for row in (*ROWS, ALL_ENABLED) for pod in _pods(rendered(row))}:
         done = kubectl.with_namespace("restricted").run(*dry, stdin=text)
-        judged += 1
+        checked += 1
         assert (done.code != 0) is ("hostPort" in text or "hostNetwork" in text), done.stderr
         assert done.code == 0 or 'violates PodSecurity "restricted:latest": host' in done.stderr
-    assert judged > 20
+    assert checked > 20
 
 
 def _pods(manifests: list[Manifest]) -> Iterator[Manifest]:
-    """Yield what Deployments make, alone in their namespace."""
+    """Yield a Pod for each Deployment, using the default ServiceAccount."""
     for each in manifests:
         if each["kind"] == "Deployment":
             spec = {**each["spec"]["template"]["spec"], "serviceAccountName": "default"}
@@ -190,9 +189,9 @@ def _pods(manifests: list[Manifest]) -> Iterator[Manifest]:
 
 
 @pytest.mark.skipif(
-    bool(REAL_URL), reason="a real server asks the webhook about changed Providers, and no manager runs here"
+    bool(REAL_URL), reason="a real API server calls the Provider webhook, which is not running"
 )
-def test_a_switch_turned_off_takes_its_objects_and_rights_along(home: Path, kubectl: Command, chart: str) -> None:
+def test_disabling_provider_removes_its_objects_and_permissions(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
     helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
     off = ("providers.hosted.enabled=false", "providers.external.enabled=false")
@@ -210,15 +209,15 @@ def test_a_switch_turned_off_takes_its_objects_and_rights_along(home: Path, kube
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(bool(REAL_URL), reason="a real server asks the webhook about Zones, and no manager runs here")
-def test_zones_outlive_every_change_of_switches_and_the_release_itself(
+@pytest.mark.skipif(bool(REAL_URL), reason="a real API server calls the Zone webhook, which is not running")
+def test_zones_survive_value_changes_and_uninstall(
     home: Path, kubectl: Command, chart: str
 ) -> None:
-    """Also what is published in our own name servers: snapshots stay while their provider is off."""
+    """HostedZones are also kept while the hosted provider is disabled."""
     helm, here = Command(BIN / "helm", home, NAMESPACE), kubectl.with_namespace("default")
     kept = ("zone/kept", "zoneunit/kept", "hostedzone/kept")
     helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
-    here.ok("apply", "--validate=false", "-f", "-", stdin=yaml.safe_dump_all(_zone_and_what_follows()))
+    here.ok("apply", "--validate=false", "-f", "-", stdin=yaml.safe_dump_all(_zone_objects()))
     before = _identities(here, *kept)
     for settings in (
         (),
@@ -231,15 +230,15 @@ def test_zones_outlive_every_change_of_switches_and_the_release_itself(
         assert _identities(here, *kept) == before, settings
     helm.ok("uninstall", "dns-api", "--timeout=25s")
     assert _identities(here, *kept) == before
-    said = helm.ok("install", "dns-api", chart, "--timeout=25s", *sets(ALL_ENABLED))
+    notes = helm.ok("install", "dns-api", chart, "--timeout=25s", *sets(ALL_ENABLED))
     assert _identities(here, *kept) == before
-    _obey_notes(said, home, chart)
-    assert _identities(here, *kept) == before, "definitions were written anew over those that are there"
+    _run_notes_command(notes, home, chart)
+    assert _identities(here, *kept) == before, "reapplying the CRDs must keep existing objects"
     helm.ok("uninstall", "dns-api", "--timeout=25s")
     here.ok("delete", *kept, "--timeout=25s")
 
 
-def test_a_kustomization_comes_after_its_definitions_and_goes_without_them(kubectl: Command) -> None:
+def test_kustomization_installs_and_uninstalls(kubectl: Command) -> None:
     definitions, overlay = str(KUSTOMIZE / "default" / "definitions"), str(KUSTOMIZE / "everything")
     kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", definitions)
     kubectl.ok("wait", "--for=condition=Established", "-f", definitions, "--timeout=25s")
@@ -253,7 +252,7 @@ def test_a_kustomization_comes_after_its_definitions_and_goes_without_them(kubec
     )
 
 
-def _zone_and_what_follows() -> Iterator[dict[str, object]]:
+def _zone_objects() -> Iterator[dict[str, object]]:
     metadata = {"namespace": "default", "name": "kept"}
     provider = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
     zone = {"domainName": "kept.example", "zoneClassRef": {"name": "hosted"}, "provider": provider}
@@ -274,8 +273,8 @@ def _identities(kubectl: Command, *things: str) -> list[str]:
     return [kubectl.ok("get", each, "-o", "jsonpath={.metadata.uid}/{.metadata.deletionTimestamp}") for each in things]
 
 
-def _obey_notes(notes: str, home: Path, chart: str) -> None:
-    """Do what the notes say about definitions, as a person pastes it."""
+def _run_notes_command(notes: str, home: Path, chart: str) -> None:
+    """Run the CRD upgrade command from NOTES.txt in a shell."""
     (line,) = (each.strip() for each in notes.splitlines() if "helm show crds" in each)
     environment = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "KUBECONFIG": str(home / "kubeconfig")}
     command = line.replace("CHART", shlex.quote(chart))

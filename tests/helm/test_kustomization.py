@@ -20,14 +20,14 @@ from tools.kustomization import COMPONENTS, OVERLAYS, installed, json_patch, obj
 
 CASES: dict[str, tuple[str, ...]] = {
     "default": (),
-    **{name: sum((COMPONENTS[each] for each in laid), ()) for name, laid in OVERLAYS.items()},
+    **{name: sum((COMPONENTS[each] for each in components), ()) for name, components in OVERLAYS.items()},
 }
 UNORDERED = {"rules", "matchConditions", "webhooks"}
-"""Lists whose order means nothing to the API, and which components add to."""
+"""Order-independent lists that components append to."""
 
 
 def build(folder: Path) -> list[Manifest]:
-    """Return what kubectl makes of a folder, which it does without a word."""
+    """Run `kubectl kustomize` and assert that it prints no warnings."""
     command = [str(BIN / "kubectl"), "kustomize", str(folder)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert (done.returncode, done.stderr) == (0, "")
@@ -35,26 +35,26 @@ def build(folder: Path) -> list[Manifest]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_a_kustomization_installs_what_the_chart_installs(name: str) -> None:
+def test_kustomization_matches_chart(name: str) -> None:
     objects = build(KUSTOMIZE / name)
     built = {object_id(each): each for each in objects}
-    assert len(built) == len(objects), "no object stands twice"
+    assert len(built) == len(objects), "duplicate objects"
     expected = installed(*CASES[name])
     expected |= {object_id(each): each for each in kept_definitions()}
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
     expected[object_id(namespace)] = namespace
     assert built.keys() == expected.keys()
-    for place, manifest in built.items():
-        assert ordered(manifest) == ordered(expected[place]), place
+    for key, manifest in built.items():
+        assert ordered(manifest) == ordered(expected[key]), key
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_every_object_of_a_kustomization_is_valid(name: str) -> None:
+def test_kustomization_objects_are_valid(name: str) -> None:
     built = [each for each in build(KUSTOMIZE / name) if each["kind"] != "CustomResourceDefinition"]
-    assert [fault for each in built for fault in validate_object(each)] == []
+    assert [error for each in built for error in validate_object(each)] == []
 
 
-def test_external_adds_its_conversion_and_no_other_right() -> None:
+def test_external_component_adds_only_conversion_permission() -> None:
     text = (KUSTOMIZE / "components" / "external" / "patch-clusterrole-dns-api-manager.yaml").read_text(
         encoding="utf-8"
     )
@@ -66,8 +66,8 @@ def test_external_adds_its_conversion_and_no_other_right() -> None:
     }
 
 
-def test_an_overlay_of_ones_own_sets_images_and_chooses_components(tmp_path: Path) -> None:
-    """As docs/guides/kubernetes.md has it; kubectl takes no absolute paths, so the installation is copied beside it."""
+def test_documented_overlay_sets_images_and_components(tmp_path: Path) -> None:
+    """Kustomize rejects absolute paths, so the base is copied next to the overlay."""
     shutil.copytree(KUSTOMIZE, tmp_path / "config")
     page = (ROOT / "docs/guides/kubernetes.md").read_text(encoding="utf-8")
     (overlay,) = re.findall(r"```yaml\n(apiVersion: kustomize\.config\.k8s\.io.*?)```", page, re.DOTALL)
@@ -82,7 +82,7 @@ def test_an_overlay_of_ones_own_sets_images_and_chooses_components(tmp_path: Pat
 
 
 def ordered(value: Any, key: str = "") -> Any:
-    """Return a manifest with the lists that have no order in one."""
+    """Return a manifest with its order-independent lists sorted."""
     if isinstance(value, dict):
         return {name: ordered(each, name) for name, each in value.items()}
     if isinstance(value, list):
@@ -91,7 +91,7 @@ def ordered(value: Any, key: str = "") -> Any:
     return value
 
 
-def test_a_difference_leaves_alone_what_stays() -> None:
+def test_json_patch_omits_unchanged_values() -> None:
     old = {"a": {"b/c": 1}, "list": ["x", "y"], "same": [1]}
     new = {"a": {"b/c": 2, "d": 3}, "list": ["x", "w", "y"], "same": [1]}
     assert list(json_patch(old, new, "")) == [

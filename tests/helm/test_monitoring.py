@@ -1,4 +1,4 @@
-"""How alerts and dashboards are written; what they show of a product that lives is in test_least_privilege.py."""
+"""Static checks of alerts and dashboards. test_least_privilege.py evaluates them against real metrics."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ def test_every_counter_is_used_as_a_rate(path: Path) -> None:
         "#",
     ],
 )
-def test_what_is_no_expression_is_refused(text: str) -> None:
+def test_invalid_promql_is_rejected(text: str) -> None:
     with pytest.raises(PromqlError):
         evaluate(parse(text), {}, 0.0)
 
 
-def test_every_alert_says_what_is_so_and_what_to_look_at() -> None:
+def test_every_alert_has_severity_summary_and_description() -> None:
     names = []
     for path in ALERTS:
         for group in yaml.safe_load(path.read_text(encoding="utf-8")):
@@ -54,7 +54,7 @@ def test_every_alert_says_what_is_so_and_what_to_look_at() -> None:
 
 
 @pytest.mark.parametrize("path", DASHBOARDS, ids=lambda path: path.name)
-def test_panels_of_a_dashboard_lie_side_by_side(path: Path) -> None:
+def test_dashboard_panels_have_unique_positions_and_ids(path: Path) -> None:
     panels = json.loads(path.read_text(encoding="utf-8"))["panels"]
-    places = {(panel["gridPos"]["x"], panel["gridPos"]["y"]) for panel in panels}
-    assert len(places) == len(panels) == len({panel["id"] for panel in panels})
+    positions = {(panel["gridPos"]["x"], panel["gridPos"]["y"]) for panel in panels}
+    assert len(positions) == len(panels) == len({panel["id"] for panel in panels})

@@ -1,4 +1,4 @@
-"""What the NetworkPolicies let through, judged as networks that enforce them do (networking.k8s.io/v1)."""
+"""Evaluate the chart's NetworkPolicies (networking.k8s.io/v1) against sample traffic."""
 
 from __future__ import annotations
 
@@ -17,26 +17,26 @@ LABELS = {
     for component in ("manager", "server")
 }
 AWS = ["169.254.169.254", "169.254.170.2", "169.254.170.23", "fd00:ec2::254", "fd00:ec2::23"]
-"""Where AWS gives credentials: instance metadata, tasks of ECS, EKS Pod Identity."""
+"""AWS credential endpoints: instance metadata, ECS tasks and EKS Pod Identity."""
 
 
 @dataclass(frozen=True, slots=True)
 class Peer:
-    """The other side: an address, or a pod of the release's namespace with labels."""
+    """A remote IP address, or a component's pod in the release namespace."""
 
     address: str = "203.0.113.9"
     component: str | None = None
 
 
-ANYBODY = Peer()
+ANY_PEER = Peer()
 
 
-def allowed(manifests: list[Manifest], component: str, way: str, peer: Peer, port: int, protocol: str) -> bool:
-    """Say whether a packet passes the policies of a component; `way` is `ingress` or `egress`."""
+def allowed(manifests: list[Manifest], component: str, direction: str, peer: Peer, port: int, protocol: str) -> bool:
+    """Return whether a component's policy allows a packet. `direction` is `ingress` or `egress`."""
     policy = find_object(manifests, "NetworkPolicy", f"dns-api-{component}")["spec"]
     assert policy["podSelector"]["matchLabels"].items() <= LABELS[component].items()
     assert set(policy["policyTypes"]) == {"Ingress", "Egress"}
-    return any(_passes(rule, "from" if way == "ingress" else "to", peer, port, protocol) for rule in policy[way])
+    return any(_passes(rule, "from" if direction == "ingress" else "to", peer, port, protocol) for rule in policy[direction])
 
 
 def _passes(rule: Manifest, side: str, peer: Peer, port: int, protocol: str) -> bool:
@@ -55,57 +55,57 @@ def _is(selector: dict[str, Any], peer: Peer) -> bool:
 
 
 @pytest.mark.parametrize("protocol", ["UDP", "TCP"])
-def test_managers_ask_name_servers_of_their_own_over_both_transports(protocol: str) -> None:
+def test_manager_can_query_name_servers_over_udp_and_tcp(protocol: str) -> None:
     manifests = render(*only_providers("hosted"), ON)
     assert allowed(manifests, "manager", "egress", Peer(component="server"), 5353, protocol)
-    assert not allowed(manifests, "manager", "egress", ANYBODY, 5353, protocol)
+    assert not allowed(manifests, "manager", "egress", ANY_PEER, 5353, protocol)
     on_nodes = render(*only_providers("hosted"), ON, "providers.hosted.server.hostNetwork=true")
-    assert allowed(on_nodes, "manager", "egress", ANYBODY, 5353, protocol), "the addresses are those of nodes"
+    assert allowed(on_nodes, "manager", "egress", ANY_PEER, 5353, protocol), "host network pods use node addresses"
 
 
 @pytest.mark.parametrize("protocol", ["UDP", "TCP"])
 @pytest.mark.parametrize("component", ["manager", "server"])
-def test_dns_is_asked_anywhere(component: str, protocol: str) -> None:
-    assert allowed(render(*only_providers("hosted"), ON), component, "egress", ANYBODY, 53, protocol)
+def test_dns_egress_is_allowed_to_any_address(component: str, protocol: str) -> None:
+    assert allowed(render(*only_providers("hosted"), ON), component, "egress", ANY_PEER, 53, protocol)
 
 
 @pytest.mark.parametrize("address", AWS)
-def test_credentials_of_aws_are_reached_when_route53_is_on(address: str) -> None:
+def test_aws_credential_endpoints_are_allowed_only_with_route53(address: str) -> None:
     assert allowed(render(*only_providers("route53"), ON), "manager", "egress", Peer(address), 80, "TCP")
     assert not allowed(render(*only_providers("cloudflare"), ON), "manager", "egress", Peer(address), 80, "TCP")
-    assert not allowed(render(*only_providers("route53"), ON), "manager", "egress", ANYBODY, 80, "TCP")
+    assert not allowed(render(*only_providers("route53"), ON), "manager", "egress", ANY_PEER, 80, "TCP")
 
 
-def test_apis_of_providers_are_reached_when_there_are_any() -> None:
+def test_https_egress_is_allowed_only_with_cloud_providers() -> None:
     direct = ("networkPolicy.apiServerPorts={6443}", ON)
     for name in ("route53", "cloudflare"):
-        assert allowed(render(*only_providers(name), *direct), "manager", "egress", ANYBODY, 443, "TCP")
+        assert allowed(render(*only_providers(name), *direct), "manager", "egress", ANY_PEER, 443, "TCP")
     none = render(*only_providers("hosted", "external"), *direct)
-    assert not allowed(none, "manager", "egress", ANYBODY, 443, "TCP")
+    assert not allowed(none, "manager", "egress", ANY_PEER, 443, "TCP")
     for component in ("manager", "server"):
-        assert allowed(none, component, "egress", ANYBODY, 6443, "TCP"), "the API server is always"
+        assert allowed(none, component, "egress", ANY_PEER, 6443, "TCP"), "the API server must be reachable"
 
 
-def test_everybody_may_ask_name_servers_and_the_api_server_the_webhook() -> None:
+def test_dns_and_webhook_ingress_is_allowed_from_any_address() -> None:
     manifests = render(*only_providers("hosted"), ON, "providers.hosted.server.tls.enabled=true")
     for port, protocol in ((5353, "UDP"), (5353, "TCP"), (8853, "TCP")):
-        assert allowed(manifests, "server", "ingress", ANYBODY, port, protocol)
-    assert allowed(manifests, "manager", "ingress", ANYBODY, 9443, "TCP")
-    assert not allowed(render(ON, "webhook.service.enabled=false"), "manager", "ingress", ANYBODY, 9443, "TCP")
-    assert not allowed(render(*only_providers("hosted"), ON), "server", "ingress", ANYBODY, 8853, "TCP")
+        assert allowed(manifests, "server", "ingress", ANY_PEER, port, protocol)
+    assert allowed(manifests, "manager", "ingress", ANY_PEER, 9443, "TCP")
+    assert not allowed(render(ON, "webhook.service.enabled=false"), "manager", "ingress", ANY_PEER, 9443, "TCP")
+    assert not allowed(render(*only_providers("hosted"), ON), "server", "ingress", ANY_PEER, 8853, "TCP")
 
 
 @pytest.mark.parametrize("component", ["manager", "server"])
-def test_metrics_are_for_whom_they_are_said_to_be(component: str) -> None:
+def test_metrics_ingress_can_be_restricted(component: str) -> None:
     narrowed = "networkPolicy.metricsFrom[0].ipBlock.cidr=198.51.100.0/24"
     manifests = render(*only_providers("hosted"), ON, narrowed)
     assert allowed(manifests, component, "ingress", Peer("198.51.100.7"), 8080, "TCP")
-    assert not allowed(manifests, component, "ingress", ANYBODY, 8080, "TCP")
-    assert allowed(render(*only_providers("hosted"), ON), component, "ingress", ANYBODY, 8080, "TCP")
+    assert not allowed(manifests, component, "ingress", ANY_PEER, 8080, "TCP")
+    assert allowed(render(*only_providers("hosted"), ON), component, "ingress", ANY_PEER, 8080, "TCP")
 
 
 @pytest.mark.parametrize("component", ["manager", "server"])
-def test_more_can_be_let_through(component: str) -> None:
+def test_extra_rules_allow_additional_traffic(component: str) -> None:
     own = f"networkPolicy.{component}"
     settings = (
         f"{own}.extraEgressPorts[0].port=5300",
@@ -117,9 +117,9 @@ def test_more_can_be_let_through(component: str) -> None:
         f"{own}.extraIngress[0].ports[0].protocol=TCP",
     )
     manifests = render(*only_providers("hosted"), ON, *settings)
-    assert allowed(manifests, component, "egress", ANYBODY, 5300, "UDP")
+    assert allowed(manifests, component, "egress", ANY_PEER, 5300, "UDP")
     assert allowed(manifests, component, "egress", Peer("198.51.100.7"), 4317, "TCP")
-    assert not allowed(manifests, component, "egress", ANYBODY, 4317, "TCP")
-    assert allowed(manifests, component, "ingress", ANYBODY, 7777, "TCP")
+    assert not allowed(manifests, component, "egress", ANY_PEER, 4317, "TCP")
+    assert allowed(manifests, component, "ingress", ANY_PEER, 7777, "TCP")
     other = "server" if component == "manager" else "manager"
-    assert not allowed(manifests, other, "ingress", ANYBODY, 7777, "TCP")
+    assert not allowed(manifests, other, "ingress", ANY_PEER, 7777, "TCP")

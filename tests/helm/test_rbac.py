@@ -1,6 +1,6 @@
-"""Rights by switch, held to the letter: `rights/<case>.txt` is what a person reviews.
+"""Compare the chart's RBAC permissions with the golden files in `permissions/`.
 
-`UPDATE_RIGHTS=1 pytest tests/helm/test_rbac.py` writes the files anew.
+Regenerate them with `UPDATE_GOLDEN=1 pytest tests/helm/test_rbac.py`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from tests.helm.chart import ALL_DISABLED, PROVIDERS, find_object, names, only_p
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import NAMESPACE, render
 
-GOLDEN = Path(__file__).parent / "rights"
+GOLDEN = Path(__file__).parent / "permissions"
 CASES = {
     "default": (),
     "nothing": ALL_DISABLED,
@@ -34,33 +34,33 @@ CASES = {
 SNAPSHOTS = "hosted.dns.appthrust.io"
 
 
-def rights(account: str, *settings: str) -> frozenset[Permission]:
+def permissions(account: str, *settings: str) -> frozenset[Permission]:
     return granted_permissions(render(*settings), account)
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_rights_are_the_reviewed_ones(case: str) -> None:
+def test_permissions_match_golden_files(case: str) -> None:
     lines = [
-        f"{account}: {right}"
+        f"{account}: {permission}"
         for account in ("dns-api-manager", "dns-api-server")
-        for right in sorted(map(str, rights(account, *CASES[case])))
+        for permission in sorted(map(str, permissions(account, *CASES[case])))
     ]
     text = "".join(f"{line}\n" for line in lines)
     golden = GOLDEN / f"{case}.txt"
-    if os.environ.get("UPDATE_RIGHTS"):
+    if os.environ.get("UPDATE_GOLDEN"):
         golden.write_text(text, encoding="utf-8")
     assert text == golden.read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("namespace", [None, "zones"])
-def test_a_name_server_reads_snapshots_and_says_what_it_serves_and_nothing_else(namespace: str | None) -> None:
+def test_name_server_can_only_read_hosted_zones_and_patch_their_status(namespace: str | None) -> None:
     setting = f"providers.hosted.server.watchNamespace={namespace or ''}"
     expected = {Permission(SNAPSHOTS, "hostedzones", verb, namespace) for verb in ("get", "list", "watch")}
     expected.add(Permission(SNAPSHOTS, "hostedzones/status", "patch", namespace))
-    assert rights("dns-api-server", *only_providers("hosted"), setting) == expected
+    assert permissions("dns-api-server", *only_providers("hosted"), setting) == expected
 
 
-def test_a_namespace_to_watch_is_given_by_a_role_there_to_the_account_of_the_release() -> None:
+def test_watch_namespace_uses_a_namespaced_role() -> None:
     manifests = render(*only_providers("hosted"), "providers.hosted.server.watchNamespace=zones")
     (binding,) = (each for each in manifests if each["metadata"]["name"] == "dns-api-server" and "roleRef" in each)
     assert (binding["kind"], binding["metadata"]["namespace"]) == ("RoleBinding", "zones")
@@ -70,39 +70,39 @@ def test_a_namespace_to_watch_is_given_by_a_role_there_to_the_account_of_the_rel
 
 def test_only_cloudflare_reads_secrets() -> None:
     def verbs(*settings: str) -> set[str]:
-        return {each.verb for each in rights("dns-api-manager", *settings) if each.resource == "secrets"}
+        return {each.verb for each in permissions("dns-api-manager", *settings) if each.resource == "secrets"}
 
     assert verbs(*only_providers("cloudflare")) == {"get", "list", "watch"}
     assert verbs(*only_providers("route53", "external", "hosted")) == set()
 
 
-def test_the_manager_never_writes_what_servers_report() -> None:
-    everything = rights("dns-api-manager", *CASES["everything"])
+def test_manager_cannot_write_hosted_zone_status() -> None:
+    everything = permissions("dns-api-manager", *CASES["everything"])
     assert not any(each.resource == "hostedzones/status" for each in everything)
 
 
 @pytest.mark.parametrize("name", PROVIDERS)
-def test_a_provider_that_is_off_leaves_no_right_behind(name: str) -> None:
+def test_disabled_provider_has_no_permissions(name: str) -> None:
     others = [each for each in PROVIDERS if each != name]
     assert not any(
-        f"{name}.dns.appthrust.io" in each.group for each in rights("dns-api-manager", *only_providers(*others))
+        f"{name}.dns.appthrust.io" in each.group for each in permissions("dns-api-manager", *only_providers(*others))
     )
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_no_right_is_a_wildcard_or_lets_its_owner_grow(case: str) -> None:
+def test_roles_have_no_wildcards_or_privilege_escalation(case: str) -> None:
     for account in ("dns-api-manager", "dns-api-server"):
-        for right in rights(account, *CASES[case]):
-            assert "*" not in (right.group, right.resource, right.verb)
-            assert right.verb not in {"escalate", "bind", "impersonate", "deletecollection"}
-            assert right.group != "rbac.authorization.k8s.io"
+        for permission in permissions(account, *CASES[case]):
+            assert "*" not in (permission.group, permission.resource, permission.verb)
+            assert permission.verb not in {"escalate", "bind", "impersonate", "deletecollection"}
+            assert permission.group != "rbac.authorization.k8s.io"
 
 
-def test_people_get_nothing_unless_it_is_said() -> None:
+def test_user_roles_are_disabled_by_default() -> None:
     assert names(render(*CASES["everything"]), "ClusterRole") == {"dns-api-manager", "dns-api-server"}
 
 
-def test_people_write_claims_by_the_roles_of_the_cluster_and_neither_policy_nor_what_the_product_keeps() -> None:
+def test_aggregated_roles_cannot_write_policy_or_controller_objects() -> None:
     manifests = render("people.aggregateClusterRoles=true", *only_providers("hosted"))
     writes: dict[str, set[str]] = {}
     for each in ("view", "edit", "admin"):

@@ -1,4 +1,4 @@
-"""Whoever is called finds something to do about every reason."""
+"""The runbook covers every condition reason."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from tools.runbook import conditions_by_reason, load_entries
 ENUMS = (Reason, WithdrawalReason, EndpointReason, CloudflareReason, Route53Reason)
 
 
-def test_every_reason_has_words_and_no_words_are_for_a_reason_that_is_gone() -> None:
+def test_runbook_entries_match_condition_reasons() -> None:
     assert set(load_entries()) == set(conditions_by_reason())
 
 
-def test_every_reason_of_the_code_stands_somewhere() -> None:
+def test_every_reason_belongs_to_a_condition() -> None:
     assert {str(reason) for enum in ENUMS for reason in enum} - set(conditions_by_reason()) == set()
 
 
-def test_every_reason_that_is_no_success_has_something_to_do() -> None:
-    for reason, places in conditions_by_reason().items():
-        succeeds = all(place.endswith("=True") for place in places)
+def test_every_failure_reason_has_an_action() -> None:
+    for reason, conditions in conditions_by_reason().items():
+        succeeds = all(condition.endswith("=True") for condition in conditions)
         assert (load_entries()[reason][1] == "Nothing.") == succeeds, reason

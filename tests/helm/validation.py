@@ -1,6 +1,6 @@
-"""What is wrong with rendered objects, by the types of the Kubernetes API and by our own definitions.
+"""Validate rendered objects against Kubernetes API types and the project's CRDs.
 
-Kinds of cert-manager and of the Prometheus operator are checked against the few fields that the chart may use.
+cert-manager and Prometheus Operator kinds use minimal schemas of the fields that the chart needs.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ _OURS: Final = {
 
 
 def validate_object(manifest: dict[str, Any]) -> Iterator[str]:
-    """Yield what is wrong with one object."""
+    """Yield an object's schema violations."""
     group, _, _ = manifest["apiVersion"].rpartition("/")
     kind = manifest["kind"]
     if group in FOREIGN_GROUPS:

@@ -1,8 +1,4 @@
-"""Claims as a test thinks of them: an owner name, a type and values in presentation form.
-
-Owns both sides of a claim: the manifest that is applied, and the records that a query has to show then. The latter are made by
-dnspython from the values alone.
-"""
+"""Build RecordSet manifests and, independently with dnspython, the DNS records that they should produce."""
 
 from __future__ import annotations
 
@@ -29,7 +25,7 @@ Record = tuple[str, int, str, str]
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """One RecordSet; `values` are rdata in presentation form, names absolute without the last dot, texts unquoted."""
+    """A RecordSet. `values` use presentation format, without trailing dots or TXT quotes."""
 
     owner: str
     type: str
@@ -57,7 +53,7 @@ class Claim:
         return f"{domain}." if self.owner == "@" else f"{self.owner}.{domain}."
 
     def records(self, domain: str, owner: str | None = None) -> set[Record]:
-        """The records as `tests.server.client.records` names them, at `owner` when a wildcard answers for it."""
+        """Return the expected records. `owner` overrides the name for wildcard answers."""
         name = owner or self.fqdn(domain)
         return {(name, self.ttl, self.type, _rdata(self.type, value).to_digestable().hex()) for value in self.values}
 
@@ -86,7 +82,6 @@ def manifest(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
 
 
 def records_of(claims: Iterable[Claim], domain: str) -> set[Record]:
-    """All records of several claims."""
     return {record for each in claims for record in each.records(domain)}
 
 
@@ -108,7 +103,7 @@ def _body(rdtype: str, values: tuple[str, ...]) -> dict[str, Any]:
             return {
                 "caa": {"records": [{"flags": int(flags), "tag": tag, "value": text} for flags, tag, text in triples]}
             }
-    raise ValueError(f"there is no body for {rdtype}")
+    raise ValueError(f"unsupported record type {rdtype}")
 
 
 def _rdata(rdtype: str, value: str) -> dns.rdata.Rdata:

@@ -1,4 +1,4 @@
-"""One `dns-api up` for the tests that leave it running; each test has a namespace and a domain of its own."""
+"""A shared `dns-api up` process, with a separate namespace and domain for each test."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
 
 @pytest.fixture
 def fragile(tmp_path: Path) -> Iterator[Product]:
-    """A product of the test's own, which it may kill."""
+    """Run a dedicated instance that the test may kill."""
     folder = tmp_path / "product"
     folder.mkdir()
     with run_product(folder) as product:
@@ -44,7 +44,7 @@ async def client(product: Product) -> AsyncIterator[Client]:
 
 @pytest.fixture(scope="session")
 def cluster(product: Product, tmp_path_factory: pytest.TempPathFactory) -> Command:
-    """The real kubectl on the product, with a home directory that holds its kubeconfig and nothing else."""
+    """Return kubectl with an isolated home directory and the product's kubeconfig."""
     folder = Path(sys.prefix) / "bin"
     home = tmp_path_factory.mktemp("home")
     shutil.copy(product.kubeconfig, home / "kubeconfig")

@@ -1,7 +1,6 @@
-"""What one test works on: a namespace and a domain of its own in a running product, over the API and over DNS.
+"""API and DNS helpers for one test's namespace and domain.
 
-Owns the verbs and the waiting. An answer is asked for once, at the moment when the API says that it is served: never again and
-again until it is right.
+DNS queries are never retried: the answer must be correct as soon as the API reports Programmed.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ class Harness:
     domain: str
 
     async def set_up(self, *claims: Claim) -> None:
-        """Make the ZoneClass, the Zone and RecordSets, and wait until all of it is Programmed."""
+        """Create the ZoneClass, Zone and RecordSets and wait until they are programmed."""
         for manifest in (zone_class(), zone(self.domain)):
             await self.apply(manifest)
         for each in claims:
@@ -78,11 +77,11 @@ class Harness:
         return sorted(each["metadata"]["name"] for each in found.items)
 
     async def remaining_objects(self) -> dict[str, list[str]]:
-        """The names of everything of ours that is left in the namespace, by kind."""
+        """Return the names of the dns-api objects in the namespace, by kind."""
         return {ref.kind: names for ref in ALL_RESOURCES if (names := await self.names(ref))}
 
     async def until(self, ref: ResourceRef, name: str, holds: Callable[[Object | None], bool]) -> Object | None:
-        """Follow one object until something holds of it, None being an object that is not there."""
+        """Watch an object until it satisfies the predicate, which receives None if the object does not exist."""
         selector, namespace = f"metadata.name={name}", self._scope(ref)
         last: Object | None = None
         try:
@@ -102,10 +101,10 @@ class Harness:
                             return last
         except TimeoutError:
             pass
-        raise AssertionError(f"{ref.kind} {name} did not get there, it is {_summary(last)}")
+        raise AssertionError(f"timed out waiting for {ref.kind} {name}; last state: {_summary(last)}")
 
     async def until_exists(self, ref: ResourceRef, name: str, holds: Callable[[Object], bool]) -> Object:
-        """Follow one object until it is there and something holds of it."""
+        """Wait until the object exists and satisfies the predicate."""
         found = await self.until(ref, name, lambda obj: obj is not None and holds(obj))
         assert found is not None
         return found
@@ -114,21 +113,21 @@ class Harness:
         return await self.until_exists(ref, name, is_programmed)
 
     async def until_all_programmed(self, ref: ResourceRef, names: Iterable[str], limit_s: float = TIMEOUT_S) -> None:
-        """Follow a resource until all the named objects are there and Programmed."""
-        waiting = set(names)
+        """Wait until all named objects are Programmed."""
+        pending = set(names)
         try:
             async with asyncio.timeout(limit_s):
                 listing = await self._list(ref, self.namespace)
-                waiting -= {obj["metadata"]["name"] for obj in listing.items if is_programmed(obj)}
+                pending -= {obj["metadata"]["name"] for obj in listing.items if is_programmed(obj)}
                 version = listing.resource_version
                 events = self.client.watch(ref, resource_version=version, namespace=self.namespace, bookmarks=False)
                 async with aclosing(events):
-                    while waiting:
+                    while pending:
                         obj = (await anext(events)).object
                         if is_programmed(obj):
-                            waiting.discard(obj["metadata"]["name"])
+                            pending.discard(obj["metadata"]["name"])
         except TimeoutError:
-            raise AssertionError(f"{len(waiting)} are not Programmed: {sorted(waiting)[:10]}") from None
+            raise AssertionError(f"{len(pending)} are not Programmed: {sorted(pending)[:10]}") from None
 
     async def until_condition(self, ref: ResourceRef, name: str, kind: str, status: str, reason: str) -> Object:
         """Wait for a condition of the object's newest generation and return it."""
@@ -161,40 +160,40 @@ class Harness:
         await self.until(ref, name, lambda obj: obj is None)
 
     async def until_only(self, ref: ResourceRef, name: str) -> None:
-        """Wait until one object is left of a resource."""
+        """Wait until the named object is the only one of its kind."""
         for other in await self.names(ref):
             if other != name:
                 await self.until_deleted(ref, other)
         assert await self.names(ref) == [name]
 
     async def until_nothing_remains(self) -> None:
-        """Wait until nothing of ours is left in the namespace."""
+        """Wait until the namespace contains no dns-api objects."""
         for ref in ALL_RESOURCES:
             for name in await self.names(ref):
                 await self.until_deleted(ref, name)
         assert await self.remaining_objects() == {}
 
     def query(self, owner: str, rdtype: str, *, tcp: bool = False) -> dns.message.Message:
-        """Ask for a name of the domain once."""
+        """Send one query for a name relative to the domain."""
         return self.server.query(self.domain if owner == "@" else f"{owner}.{self.domain}", rdtype, tcp=tcp)
 
     def rcode(self, owner: str, rdtype: str) -> str:
         return dns.rcode.to_text(self.query(owner, rdtype).rcode())
 
     def answer(self, owner: str, rdtype: str, *, tcp: bool = False) -> set[Record]:
-        """The answer section of an authoritative reply without error."""
+        """Return the answer section, asserting that the response is an authoritative NOERROR."""
         reply = self.query(owner, rdtype, tcp=tcp)
         assert reply.rcode() == dns.rcode.NOERROR, reply
         assert reply.flags & dns.flags.AA, reply
         return records(reply.answer)
 
     def assert_answered(self, claims: Iterable[Claim]) -> None:
-        """Hold the answer to each claim's name and type against the claim; not for wildcards and delegations."""
+        """Assert that each RecordSet is served. Does not support wildcards or delegations."""
         for each in claims:
             assert self.answer(each.owner, each.type, tcp=True) == each.records(self.domain), each
 
     async def _list(self, ref: ResourceRef, namespace: str, field_selector: str | None = None) -> ObjectList:
-        """List; an API server that has just got to know a kind says for a moment that it is to be asked again."""
+        """List objects, retrying the 429 that the API server returns while a new watch cache initializes."""
         while True:
             try:
                 return await self.client.list(ref, namespace=namespace, field_selector=field_selector)
@@ -211,7 +210,7 @@ class Harness:
 
 
 def condition(obj: Object, kind: str) -> Object | None:
-    """The condition of that type, when it speaks of the object's newest generation."""
+    """Return the condition of this type if it refers to the current generation."""
     generation = obj["metadata"]["generation"]
     conditions = obj.get("status", {}).get("conditions", ())
     return next(
@@ -226,7 +225,7 @@ def is_programmed(obj: Object) -> bool:
 
 def _summary(obj: Object | None) -> str:
     if obj is None:
-        return "not there"
+        return "not found"
     metadata = obj["metadata"]
     kept = {key: metadata[key] for key in ("generation", "deletionTimestamp", "finalizers") if key in metadata}
     return f"{kept} {obj.get('status', {}).get('conditions')}"

@@ -1,4 +1,4 @@
-"""What has to hold after something was killed: at the first reply, in the API, and once all has settled."""
+"""Invariants to check after a crash."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ REPLY_S = 0.25
 
 
 def first_serial(stage: Harness, newest: int) -> int:
-    """Return the serial of the first reply after a start, which knows the zone and is not older than `newest`."""
+    """Return the serial in the first response after a restart, asserting that it is at least `newest`."""
     query = dns.message.make_query(stage.domain, "SOA", flags=0)
     deadline = time.monotonic() + START_S
     while time.monotonic() < deadline:
@@ -36,7 +36,7 @@ def first_serial(stage: Harness, newest: int) -> int:
 
 
 def assert_answers_are_recent(stage: Harness, slots: Iterable[TrackedRecord]) -> None:
-    """Hold each answer against everything that may have been served since all had settled."""
+    """Assert that each answer matches a value written since the last convergence."""
     for slot in slots:
         reply = stage.query(slot.owner, slot.type)
         if reply.rcode() == dns.rcode.NXDOMAIN:
@@ -48,7 +48,7 @@ def assert_answers_are_recent(stage: Harness, slots: Iterable[TrackedRecord]) ->
 
 
 async def assert_nothing_is_lost(stage: Harness, slots: Iterable[TrackedRecord]) -> None:
-    """Hold what the API has against what it acknowledged."""
+    """Assert that every acknowledged write is stored."""
     listing = await stage.client.list(RECORD_SETS, namespace=stage.namespace)
     stored = {obj["metadata"]["name"]: obj for obj in listing.items}
     for slot in slots:
@@ -57,7 +57,7 @@ async def assert_nothing_is_lost(stage: Harness, slots: Iterable[TrackedRecord])
 
 
 async def until_converged(stage: Harness, slots: Sequence[TrackedRecord]) -> None:
-    """Wait until the API says that every claim is served."""
+    """Wait until every RecordSet is Programmed or deleted."""
     await stage.until_all_programmed(RECORD_SETS, {slot.name for slot in slots if slot.state is not None})
     for slot in slots:
         if slot.state is None:
@@ -65,7 +65,7 @@ async def until_converged(stage: Harness, slots: Sequence[TrackedRecord]) -> Non
 
 
 def assert_all_answered(stage: Harness, slots: Iterable[TrackedRecord]) -> None:
-    """Hold every answer against its claim, and take all as settled."""
+    """Assert that DNS answers match the stored RecordSets, and mark them as served."""
     for slot in slots:
         if slot.state is None:
             assert stage.rcode(slot.owner, slot.type) == "NXDOMAIN", slot

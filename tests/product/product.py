@@ -1,7 +1,4 @@
-"""The product as a process: `dns-api up` on ports of its own, killed and started again as a test likes.
-
-Owns the process and nothing else; what runs in it is seen only through its two ports.
-"""
+"""Run `dns-api up` as a process that tests can kill and restart."""
 
 from __future__ import annotations
 
@@ -24,7 +21,7 @@ READY = "Stop with Ctrl-C"
 
 
 class Product:
-    """One data directory and the `dns-api up` on it; the ports stay the same over restarts."""
+    """A `dns-api up` process that keeps its data directory and ports across restarts."""
 
     def __init__(self, folder: Path, *, options: Sequence[str] = ()) -> None:
         self.data_dir = folder / "data"
@@ -62,19 +59,19 @@ class Product:
         return LineReader(self._process.stdout)
 
     def start(self) -> None:
-        """Start the process and wait until it says that everything runs."""
+        """Start the process and wait for readiness."""
         assert self.launch().until(READY, START_S), f"the product did not start: {self.log.read_text()}"
 
     def kill(self) -> None:
-        """End the process as a power failure would."""
+        """Stop the process with SIGKILL."""
         self._end("kill")
 
     def stop(self) -> None:
-        """End the process in order, if it runs."""
+        """Stop the process gracefully if it is running."""
         self._end("terminate")
 
     def logged_errors(self) -> str:
-        """Return what the process logged about faults of its own."""
+        """Return the error and traceback lines in the log."""
         return "\n".join(line for line in self.log.read_text().splitlines() if "Traceback" in line or "[error" in line)
 
     def _end(self, how: str) -> None:
@@ -91,7 +88,7 @@ class Product:
 
 
 class LineReader:
-    """Reads a pipe to its end, so that the writer never has to wait."""
+    """A thread that drains a pipe so that the writer never blocks."""
 
     def __init__(self, pipe: IO[str]) -> None:
         self._seen: list[str] = []
@@ -100,7 +97,7 @@ class LineReader:
         threading.Thread(target=self._read, args=(pipe,), daemon=True).start()
 
     def until(self, text: str, limit_s: float) -> bool:
-        """Wait for a line that holds `text`; False when none comes."""
+        """Wait for a line containing `text`. Return False on timeout or end of file."""
         deadline = time.monotonic() + limit_s
         with self._changed:
             while not any(text in line for line in self._seen):
@@ -122,7 +119,7 @@ class LineReader:
 
 
 def free_port() -> int:
-    """A port that is free for UDP and TCP now, for a process that has to find it free again after a restart."""
+    """Return a port that is currently free for both UDP and TCP."""
     while True:
         with (
             socket.socket(socket.AF_INET, socket.SOCK_STREAM) as tcp,

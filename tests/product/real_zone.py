@@ -1,8 +1,4 @@
-"""A master file as dnspython reads it, and what an authoritative server has to answer for each of its record sets.
-
-Owns the judgement by RFC 1034 section 4.3.2, RFC 6672 and RFC 9471: what stands below a zone cut is answered by a referral, what stands
-below a DNAME by the redirection, all else by itself.
-"""
+"""Check a name server's responses against a zone file (RFC 1034 section 4.3.2, RFC 6672, RFC 9471)."""
 
 from __future__ import annotations
 
@@ -36,7 +32,6 @@ class RealZone:
         self.non_terminals = {above for name in self.names for above in _ancestors(name, self.origin)} - self.names
 
     def rrsets(self) -> Iterator[dns.rrset.RRset]:
-        """Every record set of the file."""
         for name, rdataset in self._zone.iterate_rdatasets():
             yield _rrset(name, rdataset)
 
@@ -54,21 +49,21 @@ class RealZone:
         return found
 
     def find_dname(self, name: dns.name.Name) -> dns.rrset.RRset | None:
-        """The DNAME that a name stands below."""
+        """Return the DNAME at the closest ancestor that has one."""
         above = [*_ancestors(name, self.origin), self.origin] if name != self.origin else []
         return next((found for each in above if (found := self.find(each, DNAME))), None)
 
 
 @dataclass(frozen=True, slots=True)
 class AnswerChecker:
-    """Asks a server and holds its replies against a zone file; with `joined` a text may be cut into strings elsewhere."""
+    """A comparison of DNS responses with a zone file. `joined` ignores TXT string boundaries."""
 
     zone: RealZone
     server: DnsClient
     joined: bool = False
 
     def check(self, rrset: dns.rrset.RRset) -> None:
-        """Hold the reply to a record set's name and type against the file."""
+        """Check the response for an RRset's name and type."""
         reply = self.query(rrset.name, rrset.rdtype)
         assert reply.rcode() in (dns.rcode.NOERROR, dns.rcode.YXDOMAIN), reply
         if cut := self.zone.cut(rrset.name, rrset.rdtype):
@@ -80,14 +75,14 @@ class AnswerChecker:
             assert self.content([reply.answer[0]]) == self.content([rrset])
 
     def check_cname(self, rrset: dns.rrset.RRset) -> None:
-        """Hold the reply to another type at a CNAME against the file: the alias comes first."""
+        """Check that an A query at a CNAME returns the CNAME first."""
         if rrset.rdtype != CNAME or self.zone.cut(rrset.name, CNAME) or self.zone.find_dname(rrset.name):
             return
         reply = self.query(rrset.name, dns.rdatatype.A)
         assert self.content([reply.answer[0]]) == self.content([rrset])
 
     def check_wildcard(self, rrset: dns.rrset.RRset) -> None:
-        """Hold the reply to a name that only a wildcard has against the file (RFC 4592)."""
+        """Check wildcard synthesis (RFC 4592)."""
         if rrset.name.labels[0] != b"*" or self.zone.cut(rrset.name, rrset.rdtype):
             return
         probe = dns.name.Name((PROBE.encode(), *rrset.name.labels[1:]))
@@ -96,7 +91,7 @@ class AnswerChecker:
         assert self.content([reply.answer[0]]) == self.content([expected])
 
     def check_non_terminal(self, name: dns.name.Name) -> None:
-        """Hold the reply to a name without records, but with names below it, against the file."""
+        """Check that an empty non-terminal returns NODATA."""
         if self.zone.cut(name, TXT) or self.zone.find_dname(name) or name == self.zone.origin:
             return
         reply = self.query(name, TXT)
@@ -131,7 +126,7 @@ class AnswerChecker:
 
 
 def _ancestors(name: dns.name.Name, origin: dns.name.Name) -> Iterator[dns.name.Name]:
-    """The names between a name and the origin, both left out, from below."""
+    """Yield the ancestors of a name below the origin, closest first."""
     while name not in (origin, dns.name.root) and (name := name.parent()) != origin:
         yield name
 

@@ -1,4 +1,4 @@
-"""Runs the product for tests: `dns-api up`, or on a real control plane when DNS_API_KUBE_PROGRAMS names one's programs."""
+"""Run `dns-api up`, or the chart on a real control plane if DNS_API_KUBE_PROGRAMS is set."""
 
 from __future__ import annotations
 
@@ -20,10 +20,7 @@ Before = Callable[[Client], Awaitable[None]]
 
 @contextmanager
 def run_product(folder: Path, *options: str, before: Before | None = None) -> Iterator[Product]:
-    """Run the product on a data directory below `folder`.
-
-    `before` writes to an API on which everything is installed but admission, before anything of the product has run.
-    """
+    """Run the product in `folder`. `before` writes objects before the controllers and admission start."""
     product: Product
     if (real := binary_dir()) is not None:
         product = ClusterProduct(folder, real, options=options, before=before)

@@ -1,4 +1,4 @@
-"""`dns-api server` as a process of its own: a name server that follows the API of a product, or serves master files."""
+"""Run `dns-api server` in a separate process."""
 
 from __future__ import annotations
 
@@ -31,22 +31,22 @@ class ServerProcess:
         self._process: ForkedCommand | None = None
 
     def start(self) -> None:
-        """Start it and wait until it takes questions."""
+        """Start the server and wait for its health endpoint to respond."""
         command = [sys.executable, "-m", "cli.main", "server", "--listen", f"{self.dns.host}:{self.dns.port}"]
         command += ["--http", f"127.0.0.1:{self._http_port}", *self._options]
         with self.log.open("ab") as log:
             self._process = ForkedCommand(command, cwd=ROOT, stdout=log, stderr=log)
-        poll_until(self._answers, f"a reply to a health check; the log says {self.log}")
+        poll_until(self._answers, f"a health check response (see {self.log})")
 
     def kill(self) -> None:
-        """End it as a power failure would."""
+        """Stop the server with SIGKILL."""
         process, self._process = self._process, None
         if process is not None:
             process.kill()
             process.wait(END_S)
 
     def stop(self) -> int:
-        """End it in order and return its exit status."""
+        """Stop the server gracefully and return its exit status."""
         process, self._process = self._process, None
         assert process is not None
         process.terminate()
@@ -73,7 +73,7 @@ class ServerProcess:
 
 @contextmanager
 def run_server(folder: Path, *options: str) -> Iterator[ServerProcess]:
-    """Run a name server whose log lies in `folder`."""
+    """Run a name server that logs to `folder`."""
     server = ServerProcess(folder, *options)
     server.start()
     try:

@@ -1,4 +1,4 @@
-"""From a claim to its answer, and from the answer back to the claim's status."""
+"""DNS answers and status conditions for hosted RecordSets."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ ONE_OF_EACH = [
 ]
 
 
-async def test_what_is_programmed_is_answered_at_once(stage: Harness) -> None:
+async def test_record_is_served_as_soon_as_it_is_programmed(stage: Harness) -> None:
     await stage.set_up()
     for each in ONE_OF_EACH:
         await stage.apply(each.manifest())
@@ -43,7 +43,7 @@ async def test_what_is_programmed_is_answered_at_once(stage: Harness) -> None:
     stage.assert_answered(ONE_OF_EACH)
 
 
-async def test_the_zone_speaks_of_its_name_servers(stage: Harness) -> None:
+async def test_zone_status_and_apex_records_list_name_servers(stage: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(zone(stage.domain))
     obj = await stage.until_programmed(ZONES, ZONE)
@@ -54,7 +54,7 @@ async def test_the_zone_speaks_of_its_name_servers(stage: Harness) -> None:
     assert (soa.mname.to_text(), soa.minimum) == (f"{NAME_SERVERS[0]}.", 30)
 
 
-async def test_a_zone_without_records_says_that_names_do_not_exist(stage: Harness) -> None:
+async def test_empty_zone_returns_nxdomain(stage: Harness) -> None:
     await stage.set_up()
     reply = stage.query("nothing", "A")
     assert reply.rcode() == dns.rcode.NXDOMAIN
@@ -63,7 +63,7 @@ async def test_a_zone_without_records_says_that_names_do_not_exist(stage: Harnes
     assert (soa.name.to_text(), soa.ttl) == (f"{stage.domain}.", 30)
 
 
-async def test_a_wildcard_answers_for_names_that_do_not_exist(stage: Harness) -> None:
+async def test_wildcard_matches_only_nonexistent_names(stage: Harness) -> None:
     wild, below = claim("*.app", "A", "192.0.2.30"), claim("taken.app", "TXT", "here")
     await stage.set_up(wild, below)
     for name in ("blue.app", "a.b.app", "*.app"):
@@ -73,7 +73,7 @@ async def test_a_wildcard_answers_for_names_that_do_not_exist(stage: Harness) ->
     assert stage.rcode("below.taken.app", "A") == "NXDOMAIN"
 
 
-async def test_an_empty_non_terminal_exists_as_long_as_something_is_below_it(stage: Harness) -> None:
+async def test_empty_non_terminal_exists_while_it_has_descendants(stage: Harness) -> None:
     deep = claim("leaf.of.tree", "A", "192.0.2.1")
     await stage.set_up(deep)
     assert stage.answer("of.tree", "A") == set()
@@ -85,7 +85,7 @@ async def test_an_empty_non_terminal_exists_as_long_as_something_is_below_it(sta
     assert stage.rcode("tree", "A") == "NXDOMAIN"
 
 
-async def test_a_delegation_refers_with_its_glue(stage: Harness) -> None:
+async def test_delegation_returns_referral_with_glue(stage: Harness) -> None:
     inside, outside = f"ns1.lab.{stage.domain}", "ns.example.org"
     cut = claim("lab", "NS", inside, outside, ttl=3600)
     glue = claim("ns1.lab", "A", "192.0.2.40"), claim("ns1.lab", "AAAA", "2001:db8::40")
@@ -99,7 +99,7 @@ async def test_a_delegation_refers_with_its_glue(stage: Harness) -> None:
         assert records(reply.additional) == records_of(glue, stage.domain)
 
 
-async def test_an_alias_is_followed_inside_its_zone(stage: Harness) -> None:
+async def test_cname_is_followed_within_zone(stage: Harness) -> None:
     chain = [
         claim("www", "CNAME", f"front.{stage.domain}"),
         claim("front", "CNAME", f"host.{stage.domain}", ttl=30),
@@ -116,7 +116,7 @@ async def test_an_alias_is_followed_inside_its_zone(stage: Harness) -> None:
     assert (reply.rcode(), records(reply.answer)) == (dns.rcode.NXDOMAIN, dangling.records(stage.domain))
 
 
-async def test_an_edit_is_programmed_only_when_it_is_answered(stage: Harness) -> None:
+async def test_edit_is_programmed_only_after_it_is_served(stage: Harness) -> None:
     await stage.set_up(claim("www", "A", "192.0.2.1"))
     serial = stage.serial()
     for number in range(2, 12):
@@ -127,7 +127,7 @@ async def test_an_edit_is_programmed_only_when_it_is_answered(stage: Harness) ->
         serial = stage.serial()
 
 
-async def test_an_edit_that_changes_no_answer_is_programmed_as_well(stage: Harness) -> None:
+async def test_zone_edit_without_dns_changes_is_programmed_and_keeps_serial(stage: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
     await stage.set_up(www)
     serial = stage.serial()
@@ -150,7 +150,7 @@ async def test_an_edit_that_changes_no_answer_is_programmed_as_well(stage: Harne
     stage.assert_answered([www])
 
 
-async def test_many_edits_in_a_row_end_with_the_last_one(stage: Harness) -> None:
+async def test_rapid_edits_converge_on_last_value(stage: Harness) -> None:
     await stage.set_up(claim("www", "A", "192.0.2.1"))
     for number in range(2, 42):
         await stage.apply(claim("www", "A", f"192.0.2.{number}").manifest())
@@ -161,7 +161,7 @@ async def test_many_edits_in_a_row_end_with_the_last_one(stage: Harness) -> None
 @pytest.mark.parametrize(
     ("kind", "reason"), [("none", "ZoneNotResolved"), ("class", "ZoneClassNotResolved")], ids=lambda each: each
 )
-async def test_what_is_missing_is_told_and_waited_for(stage: Harness, kind: str, reason: str) -> None:
+async def test_missing_reference_is_reported_until_it_is_created(stage: Harness, kind: str, reason: str) -> None:
     wanted = claim("www", "A", "192.0.2.1")
     await stage.apply(wanted.manifest())
     if kind == "class":
@@ -176,7 +176,7 @@ async def test_what_is_missing_is_told_and_waited_for(stage: Harness, kind: str,
     stage.assert_answered([wanted])
 
 
-async def test_a_class_edit_reaches_the_answers(stage: Harness) -> None:
+async def test_zone_class_edit_updates_dns_answers(stage: Harness) -> None:
     await stage.set_up(claim("www", "A", "192.0.2.1"))
     before = stage.serial()
     servers = [{"name": "ns9.example.net"}, {"name": f"ns.{stage.domain}", "addresses": ["192.0.2.9", "2001:db8::9"]}]
@@ -192,7 +192,7 @@ async def test_a_class_edit_reaches_the_answers(stage: Harness) -> None:
     await stage.until_exists(ZONE_CLASSES, ZONE_CLASS, lambda obj: condition(obj, "Accepted") is not None)
 
 
-async def test_events_tell_how_a_claim_got_on(stage: Harness) -> None:
+async def test_events_report_acceptance_programming_and_conflicts(stage: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
     await stage.set_up(www)
     for obj, reason in ((www.name, "Accepted"), (www.name, "Programmed"), (ZONE, "Accepted"), (ZONE, "Programmed")):

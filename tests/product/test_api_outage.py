@@ -1,4 +1,4 @@
-"""A name server whose API is away: it answers from what it has, says how old that is, and catches up later."""
+"""A name server serves cached zones during an API server outage and catches up afterwards."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from tests.product.writer import Writer, make_tracked_records
 NAME = "alone"
 KILLS = effort(4, full=15)
 WRITERS = 3
-LONGEST_WRITING_S = 1.0
+MAX_WRITE_S = 1.0
 CLAIMS = [
     claim("www", "A", "192.0.2.1"),
     claim("@", "MX", "10 mx.example.net"),
@@ -40,28 +40,28 @@ CLAIMS = [
 
 
 @pytest.fixture
-def alone(fragile: Product, tmp_path: Path) -> Iterator[ServerProcess]:
-    """A name server beside the product's own."""
+def replica(fragile: Product, tmp_path: Path) -> Iterator[ServerProcess]:
+    """Run a second name server in its own process."""
     options = ["--kubeconfig", str(fragile.kubeconfig), "--name", NAME, "--cache-dir", str(tmp_path / "cache")]
     with run_server(tmp_path, *options) as server:
         yield server
         assert "Traceback" not in server.log.read_text()
 
 
-async def test_it_answers_while_the_api_is_away_and_catches_up(fragile: Product, alone: ServerProcess) -> None:
+async def test_server_answers_during_api_outage_and_catches_up(fragile: Product, replica: ServerProcess) -> None:
     async with connect(fragile.kubeconfig) as client:
         stage = await _set_up(fragile, client)
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_alone)
-    seen = replace(stage, server=alone.dns)
+        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+    seen = replace(stage, server=replica.dns)
     seen.assert_answered(CLAIMS)
     serial = seen.serial()
 
     fragile.kill()
-    _assert_answers_unchanged(seen, alone, serial)
+    _assert_answers_unchanged(seen, replica, serial)
     for _ in range(2):
-        alone.kill()
-        alone.start()
-        _assert_answers_unchanged(seen, alone, serial)
+        replica.kill()
+        replica.start()
+        _assert_answers_unchanged(seen, replica, serial)
 
     fragile.start()
     async with connect(fragile.kubeconfig) as client:
@@ -70,62 +70,62 @@ async def test_it_answers_while_the_api_is_away_and_catches_up(fragile: Product,
         await stage.publish(edited)
         await stage.delete(RECORD_SETS, "text-1-txt")
         await stage.until_deleted(RECORD_SETS, "text-1-txt")
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_alone)
+        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
     seen.assert_answered([edited, *(each for each in CLAIMS if each.owner not in ("www", "text-1"))])
     assert seen.rcode("text-1", "TXT") == "NXDOMAIN"
     assert seen.serial() > serial
 
 
-async def test_a_zone_that_went_while_it_was_down_is_not_served_again(fragile: Product, alone: ServerProcess) -> None:
+async def test_server_drops_record_deleted_while_it_was_down(fragile: Product, replica: ServerProcess) -> None:
     async with connect(fragile.kubeconfig) as client:
         stage = await _set_up(fragile, client)
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_alone)
-        alone.kill()
+        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+        replica.kill()
         await stage.delete(RECORD_SETS, "www-a")
         await stage.until_deleted(RECORD_SETS, "www-a")
-        alone.start()
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_alone)
-        seen = replace(stage, server=alone.dns)
+        replica.start()
+        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+        seen = replace(stage, server=replica.dns)
         assert seen.rcode("www", "A") == "NXDOMAIN"
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
-async def test_it_may_be_killed_at_any_moment(fragile: Product, alone: ServerProcess) -> None:
+async def test_server_recovers_from_kills_during_writes(fragile: Product, replica: ServerProcess) -> None:
     chance = random.Random(3)
     slots = make_tracked_records(40)
     writers = [Writer(slots[n::WRITERS], seed=n) for n in range(WRITERS)]
     async with connect(fragile.kubeconfig) as client:
         stage = await new_harness(fragile, client)
         await stage.set_up()
-        seen = replace(stage, server=alone.dns)
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_alone)
+        seen = replace(stage, server=replica.dns)
+        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
         for _ in range(KILLS):
             serial = seen.serial()
-            await _kill_under_writes(stage, alone, writers, chance.uniform(0, LONGEST_WRITING_S))
-            alone.start()
+            await _kill_under_writes(stage, replica, writers, chance.uniform(0, MAX_WRITE_S))
+            replica.start()
             first_serial(seen, serial)
             assert_answers_are_recent(seen, slots)
             await assert_nothing_is_lost(stage, slots)
             await until_converged(stage, slots)
-            await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_alone)
+            await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
             assert_all_answered(seen, slots)
     fragile.kill()
-    assert alone.stop() == 0
-    alone.start()
+    assert replica.stop() == 0
+    replica.start()
     assert_all_answered(seen, slots)
 
 
-async def _kill_under_writes(stage: Harness, alone: ServerProcess, writers: list[Writer], after_s: float) -> None:
+async def _kill_under_writes(stage: Harness, replica: ServerProcess, writers: list[Writer], after_s: float) -> None:
     writing = [asyncio.create_task(each.run(stage)) for each in writers]
     await asyncio.sleep(after_s)
-    alone.kill()
+    replica.kill()
     for task in writing:
         task.cancel()
     await asyncio.wait(writing)
 
 
-def test_without_api_and_cache_it_waits_and_says_so(tmp_path: Path) -> None:
+def test_server_is_not_ready_without_api_or_cache(tmp_path: Path) -> None:
     kubeconfig = tmp_path / "kubeconfig"
     kubeconfig.write_text(
         "{apiVersion: v1, kind: Config, current-context: c, users: [{name: u, user: {}}],"
@@ -145,15 +145,15 @@ async def _set_up(product: Product, client: Client) -> Harness:
     return stage
 
 
-def _assert_answers_unchanged(seen: Harness, alone: ServerProcess, serial: int) -> None:
+def _assert_answers_unchanged(seen: Harness, replica: ServerProcess, serial: int) -> None:
     seen.assert_answered(CLAIMS)
     assert seen.serial() == serial
-    status, body = alone.readiness()
+    status, body = replica.readiness()
     assert (status, body["ready"], body["zones"]) == (200, True, 1)
     assert 0 <= body["ageSeconds"] < 90
     assert body["message"] == "serving 1 zone"
 
 
-def _is_served_alone(obj: Object) -> bool:
+def _is_served_by_replica(obj: Object) -> bool:
     servers = obj.get("status", {}).get("servers", ())
     return any(each["name"] == NAME and each["digest"] == obj["spec"]["digest"] for each in servers)

@@ -1,4 +1,4 @@
-"""Two claims for one thing: the owner keeps it, the other one is told whose it is, and has it once the owner is gone."""
+"""In a conflict, the current owner keeps the name or domain until it is deleted."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ RIVALS = [claim("www", "A", "192.0.2.2"), claim("www", "CNAME", "elsewhere.examp
 
 
 @pytest.mark.parametrize("rival", RIVALS, ids=lambda each: each.type)
-async def test_a_rival_waits_for_the_owner_and_takes_over(stage: Harness, rival: Claim) -> None:
+async def test_conflicting_record_set_takes_over_after_owner_is_deleted(stage: Harness, rival: Claim) -> None:
     await stage.set_up(OWNER)
     await stage.apply(rival.manifest(name="rival"))
     found = await stage.until_condition(RECORD_SETS, "rival", "Accepted", "False", "RecordSetConflict")
@@ -35,7 +35,7 @@ async def test_a_rival_waits_for_the_owner_and_takes_over(stage: Harness, rival:
     assert await stage.find(RECORD_SETS, OWNER.name) is None
 
 
-async def test_nothing_stands_beside_an_alias(stage: Harness) -> None:
+async def test_cname_conflicts_with_other_types(stage: Harness) -> None:
     alias, beside = claim("www", "CNAME", "elsewhere.example.net"), claim("www", "TXT", "text")
     await stage.set_up(alias)
     await stage.apply(beside.manifest())
@@ -44,7 +44,7 @@ async def test_nothing_stands_beside_an_alias(stage: Harness) -> None:
     assert stage.answer("www", "TXT") == alias.records(stage.domain)
 
 
-async def test_a_rival_that_gives_up_leaves_the_owner_alone(stage: Harness) -> None:
+async def test_deleting_conflicting_record_set_does_not_affect_owner(stage: Harness) -> None:
     await stage.set_up(OWNER)
     await stage.apply(RIVALS[0].manifest(name="rival"))
     await stage.until_condition(RECORD_SETS, "rival", "Accepted", "False", "RecordSetConflict")
@@ -53,8 +53,8 @@ async def test_a_rival_that_gives_up_leaves_the_owner_alone(stage: Harness) -> N
     stage.assert_answered([OWNER])
 
 
-async def test_of_rivals_that_come_before_their_zone_one_is_served(stage: Harness) -> None:
-    """Timestamps are whole seconds, so that the name decides between claims of one moment."""
+async def test_oldest_record_set_wins_when_zone_is_created_last(stage: Harness) -> None:
+    """The object name breaks ties between RecordSets created in the same second."""
     names = [f"rival-{number}" for number in range(4)]
     for number, name in enumerate(names):
         await stage.apply(claim("www", "A", f"192.0.2.{number}").manifest(name=name))

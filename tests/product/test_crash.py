@@ -1,4 +1,4 @@
-"""Killed at any moment under writes: nothing acknowledged is lost, nothing is half there, no answer is wrong afterwards."""
+"""A crash during writes loses no acknowledged change and causes no incorrect answer."""
 
 from __future__ import annotations
 
@@ -29,29 +29,29 @@ from tests.product.writer import Writer, make_tracked_records
 
 KILLS = effort(5, full=50)
 WRITERS = 4
-SLOTS_EACH = 10
-LONGEST_WRITING_S = 1.5
-LONGEST_START_S = 0.8
+RECORDS_PER_WRITER = 10
+MAX_WRITE_S = 1.5
+MAX_START_S = 0.8
 EARLY = 5
-"""Every so many starts is killed before it is over."""
+"""Every Nth restart is also killed during startup."""
 REPLY_S = 1.0
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-async def test_repeated_kills_under_writes(fragile: Product) -> None:
+async def test_acknowledged_writes_survive_repeated_kills(fragile: Product) -> None:
     chance = random.Random(20261130)
-    slots = make_tracked_records(WRITERS * SLOTS_EACH)
+    slots = make_tracked_records(WRITERS * RECORDS_PER_WRITER)
     writers = [Writer(slots[n::WRITERS], seed=n) for n in range(WRITERS)]
     async with connect(fragile.kubeconfig) as client:
         stage = await new_harness(fragile, client)
         await stage.set_up()
     serial = stage.serial()
     for kill in range(1, KILLS + 1):
-        seen = await _write_until_killed(fragile, stage, writers, chance.uniform(0, LONGEST_WRITING_S))
+        seen = await _write_until_killed(fragile, stage, writers, chance.uniform(0, MAX_WRITE_S))
         if kill % EARLY == 0:
             fragile.launch()
-            await asyncio.sleep(chance.uniform(0, LONGEST_START_S))
+            await asyncio.sleep(chance.uniform(0, MAX_START_S))
             fragile.kill()
         start = fragile.launch()
         serial = first_serial(stage, max(serial, seen))
@@ -70,7 +70,7 @@ async def test_repeated_kills_under_writes(fragile: Product) -> None:
 
 
 async def _write_until_killed(product: Product, stage: Harness, writers: list[Writer], after_s: float) -> int:
-    """Let all write, kill the product, and return the newest serial that it answered with."""
+    """Run the writers, kill the product and return the last serial that it served."""
     async with connect(product.kubeconfig) as client, asyncio.TaskGroup() as tasks:
         watcher = tasks.create_task(_newest_serial(stage))
         writing = [tasks.create_task(each.run(replace(stage, client=client))) for each in writers]
@@ -81,7 +81,7 @@ async def _write_until_killed(product: Product, stage: Harness, writers: list[Wr
 
 
 async def _newest_serial(stage: Harness) -> int:
-    """Ask for the serial until nobody answers; it never goes backwards."""
+    """Poll the serial until a query times out, asserting that it never decreases."""
     serial = 0
     query = dns.message.make_query(stage.domain, "SOA", flags=0)
     while True:

@@ -1,4 +1,4 @@
-"""What is deleted goes: from the answers first, then from the API, with nothing stuck and nothing left."""
+"""Deletion removes records from DNS before their objects disappear, and leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ HUGE = [
 LARGE = [claim(f"host-{number}", "TXT", "x" * 4000) for number in range(40)]
 
 
-async def test_a_record_set_leaves_the_answers_before_it_is_gone(stage: Harness) -> None:
+async def test_record_set_is_removed_from_dns_before_deletion_completes(stage: Harness) -> None:
     await stage.set_up(WWW, TEXT)
     serial = stage.serial()
     await stage.delete(RECORD_SETS, WWW.name)
@@ -32,14 +32,14 @@ async def test_a_record_set_leaves_the_answers_before_it_is_gone(stage: Harness)
     assert unit["spec"].get("recordSets", []) == []
 
 
-async def test_a_record_set_that_was_never_composed_goes_at_once(stage: Harness) -> None:
+async def test_record_set_without_zone_is_deleted_immediately(stage: Harness) -> None:
     await stage.apply(WWW.manifest())
     await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
     await stage.delete(RECORD_SETS, WWW.name)
     await stage.until_deleted(RECORD_SETS, WWW.name)
 
 
-async def test_a_record_set_may_come_back_under_its_name(stage: Harness) -> None:
+async def test_deleted_record_set_can_be_recreated(stage: Harness) -> None:
     await stage.set_up(WWW)
     for number in range(2, 6):
         await stage.delete(RECORD_SETS, WWW.name)
@@ -50,7 +50,7 @@ async def test_a_record_set_may_come_back_under_its_name(stage: Harness) -> None
         stage.assert_answered([again])
 
 
-async def test_a_zone_without_records_goes(stage: Harness) -> None:
+async def test_empty_zone_is_deleted(stage: Harness) -> None:
     await stage.set_up()
     await stage.delete(ZONES, ZONE)
     await stage.until_deleted(ZONES, ZONE)
@@ -58,7 +58,7 @@ async def test_a_zone_without_records_goes(stage: Harness) -> None:
     assert await stage.remaining_objects() == {"ZoneClass": [ZONE_CLASS]}
 
 
-async def test_a_zone_with_records_waits_for_them_and_says_so(stage: Harness) -> None:
+async def test_zone_deletion_waits_for_record_sets_and_lists_them(stage: Harness) -> None:
     await stage.set_up(WWW, TEXT)
     await stage.delete(ZONES, ZONE)
     found = await stage.until_condition(ZONES, ZONE, "Programmed", "False", "ProviderChangePending")
@@ -85,7 +85,7 @@ async def test_a_zone_with_records_waits_for_them_and_says_so(stage: Harness) ->
     await stage.until_deleted(RECORD_SETS, late.name)
 
 
-async def test_a_zone_and_its_records_go_together_whatever_is_deleted_first(stage: Harness) -> None:
+async def test_zone_record_sets_and_class_can_be_deleted_together(stage: Harness) -> None:
     await stage.set_up(WWW, TEXT)
     await stage.delete(ZONES, ZONE)
     for each in (WWW, TEXT):
@@ -95,7 +95,7 @@ async def test_a_zone_and_its_records_go_together_whatever_is_deleted_first(stag
     assert stage.rcode("www", "A") == "REFUSED"
 
 
-async def test_a_zone_whose_class_is_gone_stays_served_and_can_be_deleted(stage: Harness) -> None:
+async def test_zone_is_served_and_deletable_after_class_is_deleted(stage: Harness) -> None:
     await stage.set_up(WWW)
     await stage.delete(ZONE_CLASSES, ZONE_CLASS)
     await stage.until_deleted(ZONE_CLASSES, ZONE_CLASS)
@@ -109,7 +109,7 @@ async def test_a_zone_whose_class_is_gone_stays_served_and_can_be_deleted(stage:
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_a_zone_whose_class_comes_back_goes_on(stage: Harness) -> None:
+async def test_updates_resume_when_class_is_recreated(stage: Harness) -> None:
     await stage.set_up(WWW)
     await stage.delete(ZONE_CLASSES, ZONE_CLASS)
     await stage.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
@@ -120,7 +120,7 @@ async def test_a_zone_whose_class_comes_back_goes_on(stage: Harness) -> None:
     stage.assert_answered([edited])
 
 
-async def test_a_namespace_goes_with_everything_in_it(stage: Harness) -> None:
+async def test_namespace_deletion_removes_zone_and_records(stage: Harness) -> None:
     several = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(1, 31)]
     await stage.set_up(*several)
     await stage.delete(NAMESPACES, stage.namespace)
@@ -130,10 +130,10 @@ async def test_a_namespace_goes_with_everything_in_it(stage: Harness) -> None:
     assert stage.rcode("host-1", "A") == "REFUSED"
 
 
-async def test_a_zone_of_several_pages_leaves_none(stage: Harness) -> None:
+async def test_deleting_paged_zone_removes_all_pages(stage: Harness) -> None:
     await stage.set_up(*LARGE)
     pages = [name for name in await stage.names(HOSTED_ZONES) if name != ZONE]
-    assert pages, "the zone is to be too large for one object"
+    assert pages, "the zone must span several pages"
     stage.assert_answered(LARGE)
     for each in LARGE[1:]:
         await stage.delete(RECORD_SETS, each.name)
@@ -147,11 +147,11 @@ async def test_a_zone_of_several_pages_leaves_none(stage: Harness) -> None:
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_a_zone_of_several_parts_shrinks_and_grows_again(stage: Harness) -> None:
+async def test_multipart_zone_shrinks_and_grows(stage: Harness) -> None:
     await stage.set_up()
     for _ in range(effort(1, full=2)):
         await publish_huge(stage)
-        assert len(await stage.names(ZONE_UNITS)) > 2, "the zone is to be too large for one ledger object"
+        assert len(await stage.names(ZONE_UNITS)) > 2, "the zone must span several ZoneUnit parts"
         await delete_all(stage, HUGE[1:])
         stage.assert_answered(HUGE[:1])
         await stage.until_only(ZONE_UNITS, ZONE)
@@ -163,7 +163,7 @@ async def test_a_zone_of_several_parts_shrinks_and_grows_again(stage: Harness) -
     assert await stage.remaining_objects() == {}
 
 
-async def test_a_zone_of_several_parts_goes(stage: Harness) -> None:
+async def test_deleting_multipart_zone_removes_all_parts(stage: Harness) -> None:
     await stage.set_up()
     await publish_huge(stage)
     await stage.delete(ZONES, ZONE)
@@ -185,7 +185,7 @@ async def delete_all(stage: Harness, claims: list[Claim]) -> None:
         await stage.until_deleted(RECORD_SETS, each.name)
 
 
-async def test_a_domain_can_be_claimed_again(stage: Harness) -> None:
+async def test_domain_can_be_reused_after_zone_deletion(stage: Harness) -> None:
     await stage.set_up(WWW)
     serial = stage.serial()
     await stage.delete(RECORD_SETS, WWW.name)
@@ -199,7 +199,7 @@ async def test_a_domain_can_be_claimed_again(stage: Harness) -> None:
     stage.assert_answered([WWW])
 
 
-async def test_a_ledger_is_not_deleted_under_a_zone_that_lives(stage: Harness) -> None:
+async def test_zone_unit_cannot_be_deleted_while_zone_exists(stage: Harness) -> None:
     await stage.set_up(WWW)
     with pytest.raises(Forbidden, match="its Zone"):
         await stage.delete(ZONE_UNITS, ZONE)

@@ -1,4 +1,4 @@
-"""What somebody changes or deletes behind the product's back is put right, and nothing that is claimed is lost meanwhile."""
+"""Controllers repair manual changes to the objects that they manage."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "AAAA", "2001:db8::1")
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(50)]
 
 
-async def test_a_snapshot_that_was_deleted_comes_back(stage: Harness) -> None:
+async def test_deleted_hosted_zone_is_recreated(stage: Harness) -> None:
     await stage.set_up(WWW, API)
     before = await stage.find(HOSTED_ZONES, ZONE)
     assert before is not None
@@ -30,7 +30,7 @@ async def test_a_snapshot_that_was_deleted_comes_back(stage: Harness) -> None:
     stage.assert_answered([claim("www", "A", "192.0.2.2"), API])
 
 
-async def test_a_page_that_was_deleted_comes_back(stage: Harness) -> None:
+async def test_deleted_hosted_zone_page_is_recreated(stage: Harness) -> None:
     await stage.set_up(*LARGE)
     page = next(name for name in await stage.names(HOSTED_ZONES) if name != ZONE)
     before = await stage.find(HOSTED_ZONES, page)
@@ -43,7 +43,7 @@ async def test_a_page_that_was_deleted_comes_back(stage: Harness) -> None:
     stage.assert_answered([edited, *LARGE[1:]])
 
 
-async def test_a_snapshot_that_was_changed_is_made_right(stage: Harness) -> None:
+async def test_modified_hosted_zone_is_repaired(stage: Harness) -> None:
     await stage.set_up(WWW, API)
     before = await stage.find(HOSTED_ZONES, ZONE)
     assert before is not None
@@ -57,7 +57,7 @@ async def test_a_snapshot_that_was_changed_is_made_right(stage: Harness) -> None
         await stage.until_programmed(RECORD_SETS, each.name)
 
 
-async def test_a_ledger_that_was_changed_is_made_right(stage: Harness) -> None:
+async def test_modified_zone_unit_is_repaired(stage: Harness) -> None:
     await stage.set_up(WWW, API)
     await stage.client.patch_merge(ZONE_UNITS, {"spec": {"recordSets": []}}, namespace=stage.namespace, name=ZONE)
     await stage.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
@@ -68,7 +68,7 @@ async def test_a_ledger_that_was_changed_is_made_right(stage: Harness) -> None:
     stage.assert_answered([edited, API])
 
 
-async def test_a_status_that_was_changed_is_made_right(stage: Harness) -> None:
+async def test_modified_status_is_repaired(stage: Harness) -> None:
     await stage.set_up(WWW)
     for ref, name in ((RECORD_SETS, WWW.name), (ZONES, ZONE)):
         before = await stage.find(ref, name)
@@ -80,7 +80,7 @@ async def test_a_status_that_was_changed_is_made_right(stage: Harness) -> None:
         assert {each["type"] for each in after["status"]["conditions"]} == {"Accepted", "Programmed"}
 
 
-async def test_finalizers_that_were_taken_away_come_back(stage: Harness) -> None:
+async def test_removed_finalizers_are_restored(stage: Harness) -> None:
     await stage.set_up(WWW)
     for ref, name in ((RECORD_SETS, WWW.name), (ZONES, ZONE), (ZONE_UNITS, ZONE)):
         before = await stage.find(ref, name)
@@ -92,7 +92,7 @@ async def test_finalizers_that_were_taken_away_come_back(stage: Harness) -> None
     assert stage.rcode("www", "A") == "NXDOMAIN"
 
 
-async def test_what_is_served_outlives_its_provider(fragile: Product) -> None:
+async def test_records_are_still_served_after_provider_is_deleted(fragile: Product) -> None:
     async with connect(fragile.kubeconfig) as client:
         stage = await new_harness(fragile, client)
         await stage.set_up(WWW, API)

@@ -1,4 +1,4 @@
-"""The examples of this repository, given to `dns-api up`: every claim in them is served."""
+"""`dns-api up` serves every RecordSet in examples/hosted."""
 
 from __future__ import annotations
 
@@ -30,19 +30,19 @@ def folder(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def exemplary(folder: Path, tmp_path: Path) -> Iterator[Product]:
+def example_product(folder: Path, tmp_path: Path) -> Iterator[Product]:
     """The product as `make run` starts it."""
     if binary_dir() is not None:
-        pytest.skip("a folder is given to `dns-api up` only")
+        pytest.skip("only `dns-api up` loads a manifest directory")
     with run_product(tmp_path, "-f", str(folder)) as product:
         yield product
     assert product.logged_errors() == ""
 
 
-async def test_every_example_is_served(exemplary: Product, folder: Path) -> None:
+async def test_every_example_is_served(example_product: Product, folder: Path) -> None:
     claims = [each for each in documents(folder) if each["kind"] == "RecordSet"]
-    async with connect(exemplary.kubeconfig) as client:
-        stage = Harness(client, exemplary.dns, "default", DOMAIN)
+    async with connect(example_product.kubeconfig) as client:
+        stage = Harness(client, example_product.dns, "default", DOMAIN)
         await stage.until_programmed(ZONES, DOMAIN)
         await stage.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims})
         cuts = [each["spec"]["name"] for each in claims if each["spec"]["type"] == "NS"]
@@ -75,7 +75,7 @@ def documents(folder: Path) -> Iterator[Object]:
 
 
 def claim_of(obj: Object) -> Claim:
-    """A manifest's claim in presentation form."""
+    """Convert a RecordSet manifest to a Claim."""
     spec = obj["spec"]
     return claim(spec["name"], spec["type"], *_values(spec), ttl=spec["ttl"])
 

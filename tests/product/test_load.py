@@ -1,4 +1,4 @@
-"""Under load the statuses stay true: what is Programmed is answered at that moment, what is gone is not."""
+"""Status stays consistent with DNS answers under load."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ EDITS = 8
 TYPES = ("A", "AAAA", "TXT", "MX")
 
 
-async def test_conditions_are_true_while_many_edit(product: Product) -> None:
+async def test_conditions_match_dns_during_concurrent_edits(product: Product) -> None:
     chance = random.Random(7)
     async with AsyncExitStack() as clients:
         stages = [
@@ -36,13 +36,13 @@ async def test_conditions_are_true_while_many_edit(product: Product) -> None:
         async with asyncio.TaskGroup() as tasks:
             for stage in stages:
                 for number in range(NAMES):
-                    tasks.create_task(_live(stage, f"name-{number}", random.Random(chance.random())))
+                    tasks.create_task(_exercise(stage, f"name-{number}", random.Random(chance.random())))
         for stage in stages:
             assert await stage.names(RECORD_SETS) == []
 
 
-async def _live(stage: Harness, owner: str, chance: random.Random) -> None:
-    """Publish, edit and delete one name, and hold its answer against each step at once."""
+async def _exercise(stage: Harness, owner: str, chance: random.Random) -> None:
+    """Publish, edit and delete one name, checking the DNS answer after each step."""
     rdtype = chance.choice(TYPES)
     for _ in range(EDITS):
         each = claim(owner, rdtype, VALUES[rdtype](chance.randrange(2**32)), ttl=chance.randrange(1, 1000))

@@ -1,4 +1,4 @@
-"""Zones, classes and records of different namespaces: what is granted is served, and no deletion waits for the wrong one."""
+"""Grants and deletion when Zones, ZoneClasses and RecordSets are in different namespaces."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "A", "192.0.2.2")
 
 @pytest.fixture
 async def team(product: Product, client: Client, stage: Harness) -> Harness:
-    """Another namespace that claims records of the zone."""
+    """Return a harness for a second namespace with the same domain."""
     return replace(await new_harness(product, client), domain=stage.domain)
 
 
@@ -41,7 +41,7 @@ async def label(stage: Harness, **labels: Any) -> None:
     await stage.client.patch_merge(NAMESPACES, {"metadata": {"labels": labels}}, name=stage.namespace)
 
 
-async def test_what_the_zone_allows_is_served_and_the_rest_is_told_why(stage: Harness, team: Harness) -> None:
+async def test_granted_records_are_served_and_others_report_why_not(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, "www|.*[.]www", "A"))
     await stage.until_programmed(ZONES, ZONE)
@@ -63,7 +63,7 @@ async def test_what_the_zone_allows_is_served_and_the_rest_is_told_why(stage: Ha
     assert found["message"] == "RecordSet type is not allowed for this RecordSet name by the referenced Zone."
 
 
-async def test_what_is_no_longer_allowed_stays_served_until_it_is_deleted(stage: Harness, team: Harness) -> None:
+async def test_record_is_served_until_deleted_after_grant_is_revoked(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -80,7 +80,7 @@ async def test_what_is_no_longer_allowed_stays_served_until_it_is_deleted(stage:
     assert stage.rcode("www", "A") == "NXDOMAIN"
 
 
-async def test_a_namespace_of_records_goes_without_the_zone(stage: Harness, team: Harness) -> None:
+async def test_tenant_namespace_deletion_keeps_zone(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -93,7 +93,7 @@ async def test_a_namespace_of_records_goes_without_the_zone(stage: Harness, team
     stage.assert_answered([API])
 
 
-async def test_a_zone_waits_for_records_of_other_namespaces(stage: Harness, team: Harness) -> None:
+async def test_zone_deletion_waits_for_records_in_other_namespaces(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -109,7 +109,7 @@ async def test_a_zone_waits_for_records_of_other_namespaces(stage: Harness, team
     assert stage.rcode("www", "A") == "REFUSED"
 
 
-async def test_a_namespace_of_the_zone_goes_whoever_has_records_in_it(stage: Harness, team: Harness) -> None:
+async def test_zone_namespace_deletion_does_not_wait_for_tenant_records(stage: Harness, team: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(open_zone(stage.domain, ".*", "A"))
     await label(team, team="web")
@@ -126,7 +126,7 @@ async def test_a_namespace_of_the_zone_goes_whoever_has_records_in_it(stage: Har
     await team.until_deleted(RECORD_SETS, WWW.name)
 
 
-async def test_a_class_of_another_namespace_has_to_allow_it(stage: Harness, team: Harness) -> None:
+async def test_cross_namespace_class_requires_allowed_zones(stage: Harness, team: Harness) -> None:
     theirs = zone(stage.domain)
     theirs["spec"]["zoneClassRef"]["namespace"] = stage.namespace
     await stage.apply(zone_class())

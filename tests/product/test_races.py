@@ -1,4 +1,4 @@
-"""Writes that cross: whatever happens at the same time, what is left in the end is what the claims say."""
+"""Concurrent writes converge on the stored objects."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ COUNT = effort(30, full=60)
 CLAIMS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(COUNT)]
 
 
-async def test_a_zone_that_is_made_again_while_the_former_one_leaves(stage: Harness) -> None:
+async def test_zone_can_be_recreated_after_concurrent_deletions(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:20])
     for _ in range(3):
         async with asyncio.TaskGroup() as tasks:
@@ -32,7 +32,7 @@ async def test_a_zone_that_is_made_again_while_the_former_one_leaves(stage: Harn
         stage.assert_answered(CLAIMS[:20])
 
 
-async def test_claims_that_come_while_their_zone_goes(stage: Harness) -> None:
+async def test_record_sets_created_during_zone_deletion_can_be_deleted(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:5])
     async with asyncio.TaskGroup() as tasks:
         for each in CLAIMS[5:]:
@@ -47,13 +47,13 @@ async def test_claims_that_come_while_their_zone_goes(stage: Harness) -> None:
     assert stage.rcode(CLAIMS[0].owner, "A") == "REFUSED"
 
 
-async def test_a_namespace_that_goes_while_claims_are_written(stage: Harness) -> None:
+async def test_namespace_deletion_completes_during_writes(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:10])
 
     async def write(each: Claim) -> None:
         try:
             await stage.apply(each.manifest())
-        except (Forbidden, NotFound):  # the namespace is on its way out, or gone
+        except (Forbidden, NotFound):  # The namespace is terminating or deleted.
             return
 
     async with asyncio.TaskGroup() as tasks:
@@ -66,7 +66,7 @@ async def test_a_namespace_that_goes_while_claims_are_written(stage: Harness) ->
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_a_namespace_that_goes_before_anything_is_programmed(stage: Harness) -> None:
+async def test_namespace_can_be_deleted_before_records_are_programmed(stage: Harness) -> None:
     for manifest in (zone_class(), zone(stage.domain), *(each.manifest() for each in CLAIMS)):
         await stage.apply(manifest)
     await stage.delete(NAMESPACES, stage.namespace)
@@ -75,8 +75,7 @@ async def test_a_namespace_that_goes_before_anything_is_programmed(stage: Harnes
     assert stage.rcode("@", "SOA") == "REFUSED"
 
 
-async def test_random_writes_by_many_end_as_the_claims_say(stage: Harness) -> None:
-    """Everybody writes the same few names: the stored claims decide, whoever came last."""
+async def test_concurrent_random_writes_converge_on_stored_record_sets(stage: Harness) -> None:
     await stage.set_up()
     chance = random.Random(1)
     owners = [f"name-{number}" for number in range(8)]
@@ -110,7 +109,7 @@ async def test_random_writes_by_many_end_as_the_claims_say(stage: Harness) -> No
             assert stage.rcode(owner, "A") == "NXDOMAIN"
 
 
-async def test_a_class_that_comes_and_goes(stage: Harness) -> None:
+async def test_edits_are_applied_while_class_is_repeatedly_recreated(stage: Harness) -> None:
     await stage.set_up(*CLAIMS[:5])
     for number in range(5):
         await stage.delete(ZONE_CLASSES, ZONE_CLASS)
@@ -125,6 +124,6 @@ async def test_a_class_that_comes_and_goes(stage: Harness) -> None:
 
 
 async def _apply_again(stage: Harness, each: Claim) -> None:
-    """Apply a claim; one of that name which is on its way out has to go first."""
+    """Apply a RecordSet, waiting first for a terminating object of the same name."""
     while "deletionTimestamp" in (await stage.apply(each.manifest()))["metadata"]:
         await stage.until_deleted(RECORD_SETS, each.name)

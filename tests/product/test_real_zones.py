@@ -1,4 +1,4 @@
-"""Real zones, where DNS_API_DATA names a folder that has them below zones/: served, and imported, as their files say."""
+"""Serve and import the real zone files in $DNS_API_DATA/zones."""
 
 from __future__ import annotations
 
@@ -26,32 +26,32 @@ DATA = os.environ.get("DNS_API_DATA", "")
 FILES = sorted(Path(DATA).glob("zones/*.zone")) if DATA else []
 IMPORTED = "corp.example"
 LIMIT_S = 300.0
-LEFT_OUT = 3
-"""The exit code of an import that could not hold everything."""
+PARTIAL_IMPORT = 3
+"""Exit code of an import that skipped records."""
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.timeout(600),
-    pytest.mark.skipif(not FILES, reason="DNS_API_DATA names no folder with zones/*.zone in it"),
+    pytest.mark.skipif(not FILES, reason="no files match $DNS_API_DATA/zones/*.zone"),
 ]
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_a_master_file_is_answered_as_it_is_written(path: Path, tmp_path: Path) -> None:
+def test_served_zone_matches_zone_file(path: Path, tmp_path: Path) -> None:
     zone = RealZone(path)
     with run_server(tmp_path, "--zonefile", str(path)) as server:
-        examiner = AnswerChecker(zone, server.dns)
+        checker = AnswerChecker(zone, server.dns)
         for rrset in zone.rrsets():
-            examiner.check(rrset)
-            examiner.check_cname(rrset)
-            examiner.check_wildcard(rrset)
+            checker.check(rrset)
+            checker.check_cname(rrset)
+            checker.check_wildcard(rrset)
         for name in zone.non_terminals:
-            examiner.check_non_terminal(name)
+            checker.check_non_terminal(name)
         assert server.stop() == 0
 
 
 @pytest.mark.parametrize("limit", [effort(100, full=1000), None], ids=["limited", "all"])
-async def test_a_master_file_is_imported_and_answered_as_it_is_written(
+async def test_imported_zone_matches_zone_file(
     fragile: Product, tmp_path: Path, limit: int | None
 ) -> None:
     path = next(path for path in FILES if path.stem == IMPORTED)
@@ -63,14 +63,14 @@ async def test_a_master_file_is_imported_and_answered_as_it_is_written(
         await stage.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims}, LIMIT_S)
 
     zone = RealZone(path)
-    examiner = AnswerChecker(zone, stage.server, joined=True)
+    checker = AnswerChecker(zone, stage.server, joined=True)
     for each in claims:
         rrset = zone.find(owner_of(each, zone.origin), dns.rdatatype.from_text(each["spec"]["type"]))
         assert rrset is not None
-        examiner.check(rrset)
-        examiner.check_cname(rrset)
-        examiner.check_wildcard(rrset)
-    assert examiner.query(dns.name.from_text(PROBE, zone.origin), dns.rdatatype.A).rcode() == dns.rcode.NXDOMAIN
+        checker.check(rrset)
+        checker.check_cname(rrset)
+        checker.check_wildcard(rrset)
+    assert checker.query(dns.name.from_text(PROBE, zone.origin), dns.rdatatype.A).rcode() == dns.rcode.NXDOMAIN
 
 
 def imported(path: Path, namespace: str, target: Path, limit: int | None) -> list[Object]:
@@ -78,7 +78,7 @@ def imported(path: Path, namespace: str, target: Path, limit: int | None) -> lis
     limited = ["--limit", str(limit)] if limit else []
     run(
         *("zone", "import", str(path), "--with-zone-class", "-n", namespace, "--output", str(target), *limited),
-        code=LEFT_OUT,
+        code=PARTIAL_IMPORT,
     )
     manifests = yaml.load_all(target.read_text(), Loader=yaml.CSafeLoader)
     claims = [each for each in manifests if each["kind"] == "RecordSet"]
@@ -91,9 +91,9 @@ def owner_of(claim: Object, origin: dns.name.Name) -> dns.name.Name:
     return origin if owner == "@" else dns.name.from_text(owner, origin)
 
 
-def run(*words: str, code: int = 0) -> None:
-    """Run `dns-api` as a process of its own."""
+def run(*args: str, code: int = 0) -> None:
+    """Run `dns-api` in a subprocess and check its exit code."""
     done = subprocess.run(
-        [sys.executable, "-m", "cli.main", *words], cwd=ROOT, capture_output=True, text=True, check=False
+        [sys.executable, "-m", "cli.main", *args], cwd=ROOT, capture_output=True, text=True, check=False
     )
     assert done.returncode == code, done.stderr

@@ -1,4 +1,4 @@
-"""Ended in order or killed, and started again: what was going on goes on, and what was finished stays as it is."""
+"""A restart resumes pending work and does not repeat completed work."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(40)]
 KILLS_IN_DELETION = effort(2, full=8)
 
 End = Callable[[Product], None]
-ENDS = [pytest.param(Product.stop, id="in order", marks=pytest.mark.slow), pytest.param(Product.kill, id="killed")]
+ENDS = [pytest.param(Product.stop, id="graceful", marks=pytest.mark.slow), pytest.param(Product.kill, id="killed")]
 
 
 @pytest.mark.parametrize("end", ENDS)
-async def test_a_restart_writes_nothing(fragile: Product, end: End) -> None:
+async def test_restart_writes_nothing(fragile: Product, end: End) -> None:
     async with connect(fragile.kubeconfig) as client:
         stage = await new_harness(fragile, client)
         await stage.set_up(*MANY[:20], *LARGE)
@@ -41,13 +41,13 @@ async def test_a_restart_writes_nothing(fragile: Product, end: End) -> None:
     stage.assert_answered([*MANY[:20], *LARGE])
     assert stage.serial() == serial
     async with connect(fragile.kubeconfig) as client:
-        # a watch may not reach back over the restart
+        # A watch may be unable to resume from before the restart.
         assert await writes_since(client, await checkpoint(client, ALL_RESOURCES), SETTLED_S) == {}
         assert await versions(client, ALL_RESOURCES) == before
 
 
 @pytest.mark.parametrize("end", ENDS)
-async def test_what_was_applied_before_the_end_is_programmed_after_it(fragile: Product, end: End) -> None:
+async def test_pending_record_sets_are_programmed_after_restart(fragile: Product, end: End) -> None:
     async with connect(fragile.kubeconfig) as client:
         stage = await new_harness(fragile, client)
         await stage.set_up()
@@ -63,13 +63,13 @@ async def test_what_was_applied_before_the_end_is_programmed_after_it(fragile: P
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(KILLS_IN_DELETION))
-async def test_a_deletion_that_is_cut_off_goes_on(fragile: Product, seed: int) -> None:
+async def test_interrupted_deletion_resumes_after_restart(fragile: Product, seed: int) -> None:
     chance = random.Random(seed)
     async with connect(fragile.kubeconfig) as client:
         gone, left = await new_harness(fragile, client), await new_harness(fragile, client)
         for stage in (gone, left):
             await stage.set_up(*MANY[:40], *LARGE)
-        await _cut_off(fragile, gone, left, chance.uniform(0, 0.3))
+        await _kill_during_deletion(fragile, gone, left, chance.uniform(0, 0.3))
     fragile.start()
     async with connect(fragile.kubeconfig) as client:
         gone, left = replace(gone, client=client), replace(left, client=client)
@@ -81,7 +81,7 @@ async def test_a_deletion_that_is_cut_off_goes_on(fragile: Product, seed: int) -
         assert gone.rcode("@", "SOA") == left.rcode("@", "SOA") == "REFUSED"
 
 
-async def _cut_off(product: Product, gone: Harness, left: Harness, after_s: float) -> None:
+async def _kill_during_deletion(product: Product, gone: Harness, left: Harness, after_s: float) -> None:
     async def delete() -> None:
         try:
             await _delete_everything(gone, left)
@@ -95,7 +95,7 @@ async def _cut_off(product: Product, gone: Harness, left: Harness, after_s: floa
 
 
 async def _delete_everything(gone: Harness, left: Harness) -> None:
-    """Delete one namespace as a whole, and in the other the zone and its records one by one; what is gone already is fine."""
+    """Delete the first namespace, and the Zone and RecordSets in the second. Ignore missing objects."""
     await gone.delete_if_exists(NAMESPACES, gone.namespace)
     await left.delete_if_exists(ZONES, ZONE)
     for each in (*MANY[:40], *LARGE):

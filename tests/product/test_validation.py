@@ -1,4 +1,4 @@
-"""A wrong manifest is refused once, with every fault by its field."""
+"""An invalid manifest is rejected with all its field errors in one response."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.product.claim import PROVIDER, ZONE, ZONE_CLASS, claim, manifest, zon
 from tests.product.harness import Harness
 from tests.standalone.kubectl.command import Command
 
-Faulty = tuple[dict[str, Any], set[str]]
+InvalidCase = tuple[dict[str, Any], set[str]]
 
 
 def record_set(rtype: str, body: dict[str, Any], **spec: Any) -> dict[str, Any]:
@@ -29,7 +29,7 @@ def zone_with(**spec: Any) -> dict[str, Any]:
     return found
 
 
-FAULTY: dict[str, Faulty] = {
+INVALID: dict[str, InvalidCase] = {
     "addresses": (
         record_set(
             "A", {"addresses": ["192.0.2.1", "2001:db8::1", "192.0.2.1", "192.0.2.256"]}, ttl=0, name="Upper_case"
@@ -89,9 +89,9 @@ FAULTY: dict[str, Faulty] = {
 }
 
 
-@pytest.mark.parametrize("case", FAULTY)
-async def test_every_fault_is_a_cause_of_one_refusal(stage: Harness, case: str) -> None:
-    wrong, fields = FAULTY[case]
+@pytest.mark.parametrize("case", INVALID)
+async def test_rejection_lists_every_invalid_field(stage: Harness, case: str) -> None:
+    wrong, fields = INVALID[case]
     with pytest.raises(Invalid) as caught:
         await stage.apply(wrong)
     assert {cause.field for cause in caught.value.causes} == fields
@@ -100,13 +100,13 @@ async def test_every_fault_is_a_cause_of_one_refusal(stage: Harness, case: str) 
     assert await stage.remaining_objects() == {}
 
 
-@pytest.mark.parametrize("case", FAULTY)
+@pytest.mark.parametrize("case", INVALID)
 @pytest.mark.parametrize("how", ["apply", "apply --server-side", "create", "apply --dry-run=server"])
-def test_kubectl_shows_every_fault(kubectl: Command, case: str, how: str) -> None:
-    wrong, fields = FAULTY[case]
-    said = kubectl.fails(*how.split(), "-f", "-", stdin=yaml.safe_dump(wrong))
-    assert set(re.findall(r"^\* (\S+): ", said, re.MULTILINE)) == fields
-    assert said.count("is invalid") == 1
+def test_kubectl_shows_every_invalid_field(kubectl: Command, case: str, how: str) -> None:
+    wrong, fields = INVALID[case]
+    stderr = kubectl.fails(*how.split(), "-f", "-", stdin=yaml.safe_dump(wrong))
+    assert set(re.findall(r"^\* (\S+): ", stderr, re.MULTILINE)) == fields
+    assert stderr.count("is invalid") == 1
 
 
 @pytest.mark.parametrize(
@@ -119,13 +119,13 @@ def test_kubectl_shows_every_fault(kubectl: Command, case: str, how: str) -> Non
     ],
     ids=lambda each: ".".join(each) if isinstance(each, tuple) else "",
 )
-async def test_what_a_record_is_does_not_change(stage: Harness, field: tuple[str, ...], value: str) -> None:
+async def test_record_set_identity_fields_are_immutable(stage: Harness, field: tuple[str, ...], value: str) -> None:
     www = claim("www", "A", "192.0.2.1")
     await stage.set_up(www)
     changed = copy.deepcopy(www.manifest())
-    *way, last = field
+    *parents, last = field
     inside = changed["spec"]
-    for each in way:
+    for each in parents:
         inside = inside[each]
     inside[last] = value
     with pytest.raises(Invalid) as caught:
@@ -135,8 +135,8 @@ async def test_what_a_record_is_does_not_change(stage: Harness, field: tuple[str
     stage.assert_answered([www])
 
 
-async def test_a_class_that_cannot_be_followed_names_every_fault(stage: Harness) -> None:
-    """What a Provider's schema cannot say is the provider's to judge."""
+async def test_zone_class_condition_lists_every_invalid_parameter(stage: Harness) -> None:
+    """The provider controller validates constraints that its schema cannot express."""
     servers = [{"name": "ns1.example.net", "addresses": ["192.0.2.1", "192.0.2.300"]}]
     await stage.apply(zone_class(nameServers=servers, transfer={"allow": ["192.0.2.1/24"]}, soa={"minimum": 10}))
     found = await stage.until_condition(ZONE_CLASSES, ZONE_CLASS, "Accepted", "False", "InvalidParameters")
@@ -148,7 +148,7 @@ async def test_a_class_that_cannot_be_followed_names_every_fault(stage: Harness)
     await stage.until_programmed(ZONES, ZONE)
 
 
-async def test_a_name_that_is_too_long_in_its_zone_is_refused(stage: Harness) -> None:
+async def test_name_is_rejected_when_fqdn_is_too_long(stage: Harness) -> None:
     await stage.set_up()
     label = "a" * 63
     long = claim(f"{label}.{label}.{label}.{label}", "A", "192.0.2.1").manifest(name="long")
@@ -157,7 +157,7 @@ async def test_a_name_that_is_too_long_in_its_zone_is_refused(stage: Harness) ->
     assert [cause.field for cause in caught.value.causes] == ["spec.name"]
 
 
-async def test_a_refused_edit_leaves_everything_as_it_was(stage: Harness) -> None:
+async def test_rejected_edit_changes_nothing(stage: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
     await stage.set_up(www)
     with pytest.raises(Invalid):
@@ -167,8 +167,8 @@ async def test_a_refused_edit_leaves_everything_as_it_was(stage: Harness) -> Non
     stage.assert_answered([www])
 
 
-def test_a_misspelt_field_is_refused_by_its_path(kubectl: Command) -> None:
+def test_unknown_field_is_rejected_with_its_path(kubectl: Command) -> None:
     wrong = claim("www", "A", "192.0.2.1").manifest()
     wrong["spec"]["tll"] = 60
-    said = kubectl.fails("create", "--validate=strict", "-f", "-", stdin=yaml.safe_dump(wrong))
-    assert 'unknown field "spec.tll"' in said
+    stderr = kubectl.fails("create", "--validate=strict", "-f", "-", stdin=yaml.safe_dump(wrong))
+    assert 'unknown field "spec.tll"' in stderr

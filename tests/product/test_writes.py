@@ -1,4 +1,4 @@
-"""The product writes what changes and nothing else."""
+"""Controllers write only the objects that change."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from tests.product.write_counter import checkpoint, watchable_resources, writes_
 
 SETTLED_S = 2
 QUIET_S = 20
-SPEC_AND_STATUS = 3  # the spec and its status; on a slow machine a status that says "not yet" comes between
+SPEC_AND_STATUS = 3  # Spec, status, and an intermediate pending status on a slow machine.
 MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(50)]
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(50)]
 
 
-async def test_an_edit_writes_its_claim_the_ledger_and_the_snapshot(stage: Harness) -> None:
+async def test_edit_writes_only_record_set_zone_unit_and_hosted_zone(stage: Harness) -> None:
     await stage.set_up(*MANY)
     start = await checkpoint(stage.client, ALL_RESOURCES)
     edited = claim(MANY[7].owner, "A", "198.51.100.1")
@@ -30,7 +30,7 @@ async def test_an_edit_writes_its_claim_the_ledger_and_the_snapshot(stage: Harne
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
-async def test_an_edit_of_a_large_zone_writes_one_page(stage: Harness) -> None:
+async def test_edit_in_large_zone_replaces_one_page(stage: Harness) -> None:
     await stage.set_up(*LARGE)
     start = await checkpoint(stage.client, ALL_RESOURCES)
     edited = claim(LARGE[7].owner, "TXT", "y" * 2000)
@@ -38,12 +38,12 @@ async def test_an_edit_of_a_large_zone_writes_one_page(stage: Harness) -> None:
     written = await writes_since(stage.client, start, SETTLED_S, stage.namespace)
     pages = {key: count for (kind, key), count in written.items() if kind == "HostedZone" and key.name != ZONE}
     others = {(kind, key.name) for kind, key in written if key not in pages}
-    assert list(pages.values()) == [1, 1]  # the new page came, the old one went
+    assert list(pages.values()) == [1, 1]  # One page created, one deleted.
     assert others == {("RecordSet", edited.name), ("ZoneUnit", ZONE), ("HostedZone", ZONE)}
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
-async def test_applying_the_same_again_writes_nothing(stage: Harness) -> None:
+async def test_unchanged_apply_writes_nothing(stage: Harness) -> None:
     await stage.set_up(*MANY[:5])
     start = await checkpoint(stage.client, ALL_RESOURCES)
     await stage.apply(zone(stage.domain))
@@ -52,7 +52,7 @@ async def test_applying_the_same_again_writes_nothing(stage: Harness) -> None:
     assert await writes_since(stage.client, start, SETTLED_S, stage.namespace) == {}
 
 
-async def test_a_refused_claim_touches_no_other(stage: Harness) -> None:
+async def test_conflicting_record_set_causes_no_writes_to_other_objects(stage: Harness) -> None:
     await stage.set_up(*MANY[:5])
     start = await checkpoint(stage.client, ALL_RESOURCES)
     rival = claim(MANY[0].owner, "A", "192.0.2.200").manifest(name="rival")
@@ -63,9 +63,9 @@ async def test_a_refused_claim_touches_no_other(stage: Harness) -> None:
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
-async def test_a_reconcile_request_goes_to_the_ledger_and_changes_nothing(stage: Harness) -> None:
+async def test_reconcile_request_is_only_copied_to_zone_unit(stage: Harness) -> None:
     await stage.set_up(*MANY[:5])
-    refs = [ref for ref in await watchable_resources(stage.client) if ref.kind != EVENTS.kind]  # of either group
+    refs = [ref for ref in await watchable_resources(stage.client) if ref.kind != EVENTS.kind]  # Both Event API groups.
     start = await checkpoint(stage.client, refs)
     request = {"metadata": {"annotations": {RECONCILE_REQUEST: "now"}}}
     await stage.client.patch_merge(ZONES, request, namespace=stage.namespace, name=ZONE)
@@ -77,7 +77,7 @@ async def test_a_reconcile_request_goes_to_the_ledger_and_changes_nothing(stage:
 
 
 @pytest.mark.slow
-async def test_a_quiet_product_writes_nothing(client: Client, stage: Harness) -> None:
+async def test_idle_controllers_write_nothing(client: Client, stage: Harness) -> None:
     await stage.set_up(*MANY, *LARGE)
     refs = await watchable_resources(client)
     await writes_since(client, await checkpoint(client, refs), SETTLED_S)

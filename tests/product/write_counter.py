@@ -1,4 +1,4 @@
-"""Which objects the product writes, told by watches of everything that it serves."""
+"""Count API writes by watching resources."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ class Checkpoint:
 
 
 async def watchable_resources(client: Client) -> list[ResourceRef]:
-    """Everything that can be watched but Leases, which are there to be written again and again."""
+    """Return all watchable resources except Leases, which are renewed continually."""
     served = await Discovery(client).list_preferred_resources()
     return [each.ref for each in served if {"list", "watch"} <= each.verbs and each.ref != LEASES]
 
 
 async def checkpoint(client: Client, refs: Iterable[ResourceRef]) -> Checkpoint:
-    """Return the present."""
+    """Return the current resourceVersion of each resource."""
     return Checkpoint({ref: (await client.list(ref)).resource_version for ref in refs})
 
 
@@ -44,10 +44,10 @@ async def versions(client: Client, refs: Iterable[ResourceRef]) -> dict[Write, s
 
 
 async def writes_since(client: Client, start: Checkpoint, seconds: float, namespace: str = "") -> Counter[Write]:
-    """Count the writes since a moment and for some seconds from now, by kind and object."""
+    """Count writes per object from `start` until `seconds` from now."""
     found: Counter[Write] = Counter()
 
-    async def follow(ref: ResourceRef, version: str) -> None:
+    async def count(ref: ResourceRef, version: str) -> None:
         scope = namespace if ref.namespaced else ""
         watch = client.watch(ref, resource_version=version, namespace=scope, timeout_s=seconds, bookmarks=False)
         async with aclosing(watch) as events:
@@ -56,5 +56,5 @@ async def writes_since(client: Client, start: Checkpoint, seconds: float, namesp
 
     async with asyncio.TaskGroup() as tasks:
         for ref, version in start.versions.items():
-            tasks.create_task(follow(ref, version))
+            tasks.create_task(count(ref, version))
     return found

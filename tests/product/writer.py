@@ -1,7 +1,6 @@
-"""Writers that create, edit and delete RecordSets, and remember what the API has acknowledged.
+"""Random RecordSet writers that track the valid states after a crash.
 
-Owns the judgement of what may be there after a crash: what was acknowledged, or, where the answer to a write never came, either side
-of that write; nothing else.
+An acknowledged write must be stored. A write without a response may or may not be stored.
 """
 
 from __future__ import annotations
@@ -28,10 +27,10 @@ VALUES: dict[str, Callable[[int], str]] = {
 
 @dataclass(slots=True)
 class TrackedRecord:
-    """One name of the zone and what is known of its claim.
+    """The possible states of one RecordSet, where None means absent.
 
-    `states` are the claims that may be stored now, None for no claim; one that is known for sure stands alone. `window` are all
-    that may have been served since the last time that everything had settled.
+    `states` lists the values that may be stored now. `window` contains those that may have been served since the
+    last convergence.
     """
 
     owner: str
@@ -45,12 +44,12 @@ class TrackedRecord:
 
     @property
     def state(self) -> Claim | None:
-        """The claim that is stored for sure."""
+        """The stored value, which must be unambiguous."""
         (state,) = self.states
         return state
 
     def resolve(self, obj: Object | None) -> None:
-        """Learn from an object what is stored; fails when that is nothing that it may be."""
+        """Narrow the possible states to the observed object, failing if it matches none."""
         deleting = obj is not None and "deletionTimestamp" in obj["metadata"]
         if obj is None or deleting:
             assert None in self.states, f"{self.name} was acknowledged and is lost; it may be {self.states}"
@@ -61,48 +60,48 @@ class TrackedRecord:
         self.states = [found[0]]
 
     def mark_served(self) -> None:
-        """Note that everything is served as it is stored."""
+        """Record that the stored value is being served."""
         self.window = {self.state}
 
 
 def make_tracked_records(count: int) -> list[TrackedRecord]:
-    """Slots of all types in turn."""
+    """Return `count` records, cycling through the record types."""
     types = list(VALUES)
     return [TrackedRecord(f"name-{number}", types[number % len(types)]) for number in range(count)]
 
 
 class Writer:
-    """Writes to its own slots, one write at a time."""
+    """A sequential writer with exclusive use of its records."""
 
     def __init__(self, slots: list[TrackedRecord], seed: int) -> None:
         self.acknowledged = 0
-        self._slots = slots
+        self._records = slots
         self._random = random.Random(seed)
 
     async def run(self, stage: Harness) -> None:
         """Write until the API no longer answers."""
         try:
             while True:
-                await self._write(stage, self._random.choice(self._slots))
+                await self._write(stage, self._random.choice(self._records))
         except RetryableError:
             return
 
     async def _write(self, stage: Harness, slot: TrackedRecord) -> None:
         if slot.state is None:
-            await self._attempt(slot, self._new(slot), lambda wanted: _create(stage, wanted))
+            await self._attempt(slot, self._new(slot), lambda desired: _create(stage, desired))
         elif self._random.random() < DELETED_SHARE:
             await self._attempt(slot, None, lambda _: _delete(stage, slot))
         else:
-            await self._attempt(slot, self._new(slot), lambda wanted: _edit(stage, wanted))
+            await self._attempt(slot, self._new(slot), lambda desired: _edit(stage, desired))
 
     async def _attempt(
-        self, slot: TrackedRecord, wanted: Claim | None, write: Callable[[Any], Awaitable[bool]]
+        self, slot: TrackedRecord, desired: Claim | None, write: Callable[[Any], Awaitable[bool]]
     ) -> None:
         before = slot.state
-        slot.states = [before, wanted]
-        slot.window.add(wanted)
-        done = await write(wanted)  # where no answer comes, both states stay possible
-        slot.states = [wanted if done else before]
+        slot.states = [before, desired]
+        slot.window.add(desired)
+        done = await write(desired)  # If this raises, both states remain possible.
+        slot.states = [desired if done else before]
         self.acknowledged += done
 
     def _new(self, slot: TrackedRecord) -> Claim:
@@ -110,19 +109,19 @@ class Writer:
         return claim(slot.owner, slot.type, VALUES[slot.type](number), ttl=1 + number % 1000)
 
 
-async def _create(stage: Harness, wanted: Claim) -> bool:
-    manifest = wanted.manifest()
+async def _create(stage: Harness, desired: Claim) -> bool:
+    manifest = desired.manifest()
     manifest["metadata"]["namespace"] = stage.namespace
     try:
         await stage.client.create(RECORD_SETS, manifest)
-    except AlreadyExists:  # the former one is on its way out
+    except AlreadyExists:  # The previous object is still terminating.
         return False
     return True
 
 
-async def _edit(stage: Harness, wanted: Claim) -> bool:
-    patch = {"spec": wanted.manifest()["spec"]}
-    await stage.client.patch_merge(RECORD_SETS, patch, namespace=stage.namespace, name=wanted.name)
+async def _edit(stage: Harness, desired: Claim) -> bool:
+    patch = {"spec": desired.manifest()["spec"]}
+    await stage.client.patch_merge(RECORD_SETS, patch, namespace=stage.namespace, name=desired.name)
     return True
 
 

@@ -1,4 +1,4 @@
-"""Reads the project's own sources for the rule tests, each of them once."""
+"""Read and cache the project's source files for the convention tests."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PACKAGES = ("zonemodel", "ownership", "kube", "server", "controllers", "standalo
 
 @dataclass(frozen=True, slots=True)
 class Import:
-    """A module that a file imports; `checked_only` is what only a type checker reads."""
+    """An imported module and the line that imports it."""
 
     module: str
     line: int
@@ -23,7 +23,7 @@ class Import:
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """What the rules ask of one Python file; its tree, which is many times as large, is not kept."""
+    """A Python file's text and imports. The AST is discarded to save memory."""
 
     path: Path
     text: str
@@ -39,7 +39,7 @@ class Source:
 
 
 def sources(*packages: str) -> Iterator[Source]:
-    """Yield the files of the packages, of all product packages when none is named."""
+    """Yield the files of the given packages, or of all product packages by default."""
     for package in packages or PACKAGES:
         yield from _files(package)
 
@@ -75,7 +75,7 @@ def _files(package: str) -> tuple[Source, ...]:
 
 
 def _modules(path: Path, node: ast.Import | ast.ImportFrom) -> Iterator[str]:
-    """Yield what a statement imports, those inside functions and under TYPE_CHECKING too."""
+    """Yield the module names that an import statement may refer to."""
     if isinstance(node, ast.Import):
         yield from (alias.name for alias in node.names)
         return

@@ -1,4 +1,4 @@
-"""The house rules that a program can check."""
+"""Automated checks of coding conventions."""
 
 from __future__ import annotations
 
@@ -22,47 +22,47 @@ def tracked() -> list[Path]:
     return [ROOT / name for name in listing.stdout.splitlines() if (ROOT / name).is_file()]
 
 
-def test_no_module_has_a_name_that_says_nothing() -> None:
+def test_no_module_has_a_generic_name() -> None:
     assert [str(each.path) for each in sources() if each.path.stem in FORBIDDEN_MODULE_NAMES] == []
 
 
-def test_broad_excepts_say_why_they_stand_where_they_stand() -> None:
-    faults = [
+def test_broad_except_has_an_explanatory_comment() -> None:
+    violations = [
         f"{each.path}:{number} {line.strip()}"
         for each in sources()
         for number, line in enumerate(each.text.splitlines(), 1)
         if BROAD_EXCEPT.search(line) and not EXPLAINED.search(line)
     ]
-    assert faults == []
+    assert violations == []
 
 
-def test_nothing_is_left_for_later() -> None:
-    words = re.compile(r"\b(TODO|FIXME|XXX|HACK|NotImplementedError)\b|# type: ignore(?!\[)")
-    faults = [
+def test_sources_have_no_todo_markers_or_bare_type_ignores() -> None:
+    markers = re.compile(r"\b(TODO|FIXME|XXX|HACK|NotImplementedError)\b|# type: ignore(?!\[)")
+    violations = [
         f"{each.path}:{number} {line.strip()}"
         for each in sources()
         for number, line in enumerate(each.text.splitlines(), 1)
-        if words.search(line)
+        if markers.search(line)
     ]
-    assert faults == []
+    assert violations == []
 
 
-def test_the_licence_is_whole() -> None:
+def test_license_text_is_complete() -> None:
     text = (ROOT / "LICENSE").read_text(encoding="utf-8")
     assert "Apache License" in text
     assert "END OF TERMS AND CONDITIONS" in text
 
 
-def test_the_sources_name_no_package_registry() -> None:
+def test_sources_contain_no_package_registry_hosts() -> None:
     hosts = re.compile(r"pypi\.org|files\.pythonhosted|crates\.io/|registry\.npmjs|proxy\.golang|deb\.debian\.org")
     own = Path(__file__).name
-    faults = [
+    violations = [
         str(path)
         for path in tracked()
         if path.suffix in {".py", ".rs", ".md", ".toml", ".yaml", ".txt", ""} and path.name != own
         if hosts.search(path.read_text(encoding="utf-8", errors="replace"))
     ]
-    assert faults == []
+    assert violations == []
 
 
 def test_every_http_server_uses_the_shared_listener() -> None:

@@ -1,4 +1,4 @@
-"""What is imported is declared: a clean environment holds it without anybody's help."""
+"""Every imported library is declared in pyproject.toml."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from controllers.registry import REGISTRATIONS
 from tests.rules.source import PACKAGES, ROOT, sources
 from zonemodel.extras import EXTRA_BY_MODULE
 
-# The extras of pyproject.toml that each package may count on; the distribution itself is a name server and its tools.
+# The extras that each package may use in addition to the base dependencies.
 CLOUD = ("manager", "route53", "cloudflare")
 EXTRAS = {
     "controllers": (*CLOUD, "tracing"),
@@ -24,7 +24,7 @@ EXTRAS = {
     "tools": (*CLOUD, "dev"),
 }
 OURS = {*PACKAGES, "tests", "bench", "tools"}
-# What a declared library brings along on purpose: its core, its exceptions, its transport.
+# Transitive dependencies that are part of a declared library's public API.
 PART_OF = {
     "pydantic-core": "pydantic",
     "botocore": "boto3",
@@ -45,7 +45,7 @@ def requirement_name(line: str) -> str:
 
 
 def declared(package: str) -> set[str]:
-    """The distributions that are there wherever the package is."""
+    """Return the distributions that a package may import."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     lines = [*project["dependencies"]]
     for extra in EXTRAS.get(package, ()):
@@ -58,19 +58,19 @@ def third_party(module: str) -> bool:
 
 
 @pytest.mark.parametrize("package", sorted(OURS))
-def test_a_package_imports_only_libraries_that_are_declared_for_it(package: str) -> None:
+def test_package_imports_only_declared_dependencies(package: str) -> None:
     wanted, providers = declared(package), distributions_by_module()
-    faults = []
+    violations = []
     for source in sources(package):
         for each in source.imports:
             top = each.module.split(".", 1)[0]
             names = {canonical(name) for name in providers.get(top, ())}
             if each.type_checking_only or not third_party(top) or wanted & {PART_OF.get(name, name) for name in names}:
                 continue
-            faults.append(
+            violations.append(
                 f"{source.path}:{each.line} imports {top}, which pyproject.toml does not declare for {package}"
             )
-    assert faults == []
+    assert violations == []
 
 
 def test_every_requirement_is_pinned_without_urls() -> None:

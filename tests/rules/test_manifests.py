@@ -1,4 +1,4 @@
-"""What is checked in under crds/ is what the Python types say."""
+"""The manifests in crds/ match the Python types."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.rules.source import ROOT
 CRDS = [manifest for manifest in manifests() if manifest["kind"] == "CustomResourceDefinition"]
 
 
-def test_the_checked_in_manifests_are_the_generated_ones() -> None:
+def test_checked_in_manifests_are_up_to_date() -> None:
     generated = {name: render(manifest) for name, manifest in manifest_files()}
     directory = ROOT / "crds"
     checked_in = {
@@ -25,7 +25,7 @@ def test_the_checked_in_manifests_are_the_generated_ones() -> None:
         assert checked_in[name] == text, f"crds/{name} is out of date: run `make manifests`"
 
 
-def test_rendering_keeps_the_content() -> None:
+def test_manifests_round_trip_through_yaml() -> None:
     for manifest in manifests():
         assert yaml.safe_load(render(manifest)) == manifest
 
@@ -43,7 +43,7 @@ def properties(schema: Mapping[str, Any], path: str) -> Iterator[tuple[str, Mapp
 def test_every_field_is_typed_and_described(crd: Mapping[str, Any]) -> None:
     for version in crd["spec"]["versions"]:
         for path, field in properties(version["schema"]["openAPIV3Schema"], ""):
-            if path == ".metadata":  # the API server describes it and refuses a definition that does
+            if path == ".metadata":  # The API server rejects a CRD that describes metadata.
                 continue
             assert field.get("description"), f"{path} has no description"
             assert field.get("type"), f"{path} has no type"
@@ -52,7 +52,7 @@ def test_every_field_is_typed_and_described(crd: Mapping[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("crd", CRDS, ids=lambda crd: crd["spec"]["names"]["kind"])
-def test_every_list_says_how_it_merges(crd: Mapping[str, Any]) -> None:
+def test_every_list_declares_its_list_type(crd: Mapping[str, Any]) -> None:
     for version in crd["spec"]["versions"]:
         for path, field in properties(version["schema"]["openAPIV3Schema"], ""):
             if field["type"] != "array":

@@ -1,1 +1,1 @@
-"""Programs that set a machine up for the tests; never imported by the product."""
+"""Tests of the development setup scripts."""

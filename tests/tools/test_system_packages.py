@@ -1,4 +1,4 @@
-"""`tools/system-packages` installs what is missing and leaves no name server running on the machine of whoever builds this."""
+"""`tools/system-packages` installs missing packages without starting their services."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ COMMANDS = {
 
 @pytest.fixture
 def machine(tmp_path: Path) -> Path:
-    """A folder whose `bin` stands for the programs of a Debian machine."""
+    """Return a directory with fake Debian commands in `bin`."""
     (tmp_path / "bin").mkdir()
     for name, body in COMMANDS.items():
         program = tmp_path / "bin" / name
@@ -32,29 +32,29 @@ def machine(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def install(machine: Path, *packages: str, fault: int = 0) -> int:
-    return run(machine, packages, f"{machine / 'bin'}:{os.environ['PATH']}", fault).returncode
+def install(machine: Path, *packages: str, exit_code: int = 0) -> int:
+    return run(machine, packages, f"{machine / 'bin'}:{os.environ['PATH']}", exit_code).returncode
 
 
-def run(machine: Path, packages: Sequence[str], path: str, fault: int = 0) -> subprocess.CompletedProcess[str]:
+def run(machine: Path, packages: Sequence[str], path: str, exit_code: int = 0) -> subprocess.CompletedProcess[str]:
     listed = machine / "packages.txt"
     listed.write_text("# some packages\n" + "".join(f"{package}\n" for package in packages))
     environment = os.environ | {
         "PATH": path,
         "LOG": str(machine / "log"),
         "POLICY_RC_D": str(machine / "policy-rc.d"),
-        "FAULT": str(fault),
+        "FAULT": str(exit_code),
     }
     return subprocess.run([SCRIPT, listed], env=environment, capture_output=True, text=True, check=False)
 
 
-def told(machine: Path) -> list[str]:
+def logged_commands(machine: Path) -> list[str]:
     return (machine / "log").read_text().splitlines()
 
 
-def test_services_are_neither_started_nor_left_for_the_next_boot(machine: Path) -> None:
+def test_installed_services_are_not_started_or_enabled(machine: Path) -> None:
     assert install(machine, INSTALLED, "bind9", "python3-venv") == 0
-    assert told(machine) == [
+    assert logged_commands(machine) == [
         "apt-get update -qq",
         "apt-get install -y -qq --no-install-recommends bind9 python3-venv",
         "#!/bin/sh",
@@ -64,25 +64,25 @@ def test_services_are_neither_started_nor_left_for_the_next_boot(machine: Path) 
     assert not (machine / "policy-rc.d").exists()
 
 
-def test_nothing_is_done_where_nothing_is_missing(machine: Path) -> None:
+def test_nothing_runs_when_all_packages_are_installed(machine: Path) -> None:
     assert install(machine, INSTALLED) == 0
-    assert told(machine) == []
+    assert logged_commands(machine) == []
 
 
-def test_a_policy_of_the_machine_stays(machine: Path) -> None:
+def test_existing_policy_rc_d_is_preserved(machine: Path) -> None:
     policy = machine / "policy-rc.d"
     policy.write_text("exit 0 # ours\n")
     assert install(machine, "nsd") == 0
-    assert "exit 0 # ours" in told(machine)
+    assert "exit 0 # ours" in logged_commands(machine)
     assert policy.read_text() == "exit 0 # ours\n"
 
 
-def test_a_failed_installation_leaves_no_policy(machine: Path) -> None:
-    assert install(machine, "knot", fault=100) == 100
+def test_policy_rc_d_is_removed_when_installation_fails(machine: Path) -> None:
+    assert install(machine, "knot", exit_code=100) == 100
     assert not (machine / "policy-rc.d").exists()
 
 
-def test_another_system_than_debian_is_told_and_goes_on(tmp_path: Path) -> None:
+def test_non_debian_system_warns_and_succeeds(tmp_path: Path) -> None:
     for name in ("bash", "env", "grep", "sed"):
         program = shutil.which(name)
         assert program is not None

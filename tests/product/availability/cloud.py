@@ -1,8 +1,4 @@
-"""The two providers elsewhere as a manager in a process of its own sees them: fakes that keep what is written, and are listened to.
-
-Owns how each is reached, what is declared there, and what was done to each record. Everything runs in threads of this process, so that
-a manager can be ended while its question is under way.
-"""
+"""Instrumented Route 53 and Cloudflare fakes. They run in threads, so a test can kill a manager mid-request."""
 
 from __future__ import annotations
 
@@ -25,11 +21,11 @@ from tests.helm.rbac_proxy import background_loop
 
 Object = dict[str, Any]
 Change = tuple[str, str, str]
-"""What was done, and to the records of which name and type."""
+"""Action, record name and record type."""
 REFS = {
     each.kind: each for each in (SECRETS, CLOUDFLARE_IDENTITIES, ROUTE53_IDENTITIES, ZONE_CLASSES, ZONES, RECORD_SETS)
 }
-FOREIGN = "somebody-elses"
+FOREIGN = "foreign"
 
 
 class Cloud(Protocol):
@@ -37,7 +33,7 @@ class Cloud(Protocol):
 
     @property
     def args(self) -> tuple[str, ...]:
-        """Options of a manager that has this provider and no other."""
+        """Manager flags that enable only this provider."""
 
     @property
     def domain(self) -> str: ...
@@ -46,29 +42,29 @@ class Cloud(Protocol):
     def environment(self) -> dict[str, str]: ...
 
     def claims(self) -> list[Object]:
-        """Return everything but RecordSets."""
+        """Return the manifests needed for an empty Zone."""
 
     def address(self, owner: str, address: str) -> Object:
         """Return a RecordSet of one address."""
 
     def add_foreign_record(self) -> None:
-        """Have somebody else put a record into the zone."""
+        """Add a record to the zone out of band."""
 
-    def listen(self, heard: Callable[[bool], None]) -> None:
-        """Call `heard` when a question about the zone's records comes, before it is answered, with whether it writes."""
+    def listen(self, callback: Callable[[bool], None]) -> None:
+        """Call `callback(is_write)` before handling each record request."""
 
     def change_counts(self) -> Counter[Change]:
-        """Return how often what was done to records."""
+        """Return how many times each change was applied."""
 
     def rejected_writes(self) -> list[object]:
-        """Return the writes that were not taken."""
+        """Return the writes that the API rejected."""
 
     def addresses(self) -> dict[str, set[str]]:
-        """Return what the zone holds, by name."""
+        """Return the zone's A record addresses by name."""
 
 
 class Route53:
-    """Route 53, by the fake of its API."""
+    """A fake Route 53 backend."""
 
     args = (
         "--no-hosted-controller-enabled",
@@ -100,15 +96,15 @@ class Route53:
         (zone_id,) = self._fake.route53.zones
         self._fake.route53.change_record_sets(route53.ACCOUNT, zone_id, {"ChangeBatch": {"Changes": [change]}})
 
-    def listen(self, heard: Callable[[bool], None]) -> None:
-        answered = self._fake.handle
+    def listen(self, callback: Callable[[bool], None]) -> None:
+        original = self._fake.handle
 
         def answer(operation: str, *rest: Any) -> bytes:
             if operation in ("ListResourceRecordSets", "ChangeResourceRecordSets"):
-                heard(operation in WRITES)
-            return answered(operation, *rest)
+                callback(operation in WRITES)
+            return original(operation, *rest)
 
-        self._fake.handle = answer  # type: ignore[method-assign, assignment] # the fake has no place of its own to listen at
+        self._fake.handle = answer    # type: ignore[method-assign, assignment]  # The fake has no request hook.
 
     def change_counts(self) -> Counter[Change]:
         return Counter(
@@ -132,7 +128,7 @@ class Route53:
 
 
 class Cloudflare:
-    """Cloudflare, by the fake of its API."""
+    """A fake Cloudflare backend."""
 
     args = ("--no-hosted-controller-enabled", "--no-route53-controller-enabled", "--cloudflare-controller-enabled")
     domain = cloudflare.DOMAIN
@@ -140,23 +136,23 @@ class Cloudflare:
     def __init__(self, fake: FakeCloudflare) -> None:
         self._fake = fake
         self._done: Counter[Change] = Counter()
-        self._refused: list[object] = []
+        self._rejected: list[object] = []
         fake.state.add_token(cloudflare.TOKEN, fake.state.add_account())
-        answered = fake.state.batch
+        original = fake.state.batch
 
         def batch(token: Any, zone_id: str, body: Any) -> dict[str, Any]:
             names = {key: (each["name"], each["type"]) for key, each in fake.state.records[zone_id].items()}
             try:
-                result = answered(token, zone_id, body)
+                result = original(token, zone_id, body)
             except ApiError as error:
-                self._refused.append((error, body))
+                self._rejected.append((error, body))
                 raise
             for verb in ("deletes", "patches", "puts"):
                 self._done.update((verb, *names[each["id"]]) for each in body.get(verb) or ())
             self._done.update(("posts", each["name"], each["type"]) for each in body.get("posts") or ())
             return result
 
-        fake.state.batch = batch  # type: ignore[method-assign] # the fake has no place of its own to listen at
+        fake.state.batch = batch    # type: ignore[method-assign]  # The fake has no batch hook.
 
     @property
     def environment(self) -> dict[str, str]:
@@ -174,20 +170,20 @@ class Cloudflare:
             zone_id, name=f"{FOREIGN}.{self.domain}", type="A", content="192.0.2.99", ttl=300, proxied=False
         )
 
-    def listen(self, heard: Callable[[bool], None]) -> None:
-        def looks(call: CloudflareCall) -> bool:
+    def listen(self, callback: Callable[[bool], None]) -> None:
+        def on_call(call: CloudflareCall) -> bool:
             if "/dns_records" in call.path and not call.writes:
-                heard(False)
+                callback(False)
             return False
 
-        self._fake.fail(FaultKind.HANG_UP, looks)  # which it never is
-        self._fake.before_write = lambda _: heard(True)  # when all of the question has come
+        self._fake.fail(FaultKind.HANG_UP, on_call)  # The predicate only observes; it never matches.
+        self._fake.before_write = lambda _: callback(True)  # Runs after the request body has been read.
 
     def change_counts(self) -> Counter[Change]:
         return self._done
 
     def rejected_writes(self) -> list[object]:
-        return self._refused
+        return self._rejected
 
     def addresses(self) -> dict[str, set[str]]:
         (zone_id,) = self._fake.state.zones

@@ -1,7 +1,6 @@
-"""The product as a cluster runs it: API server, managers and name servers as processes of their own, each killed as a test likes.
+"""An API server, managers and name servers in separate processes that tests can kill.
 
-The API is the embedded one on a data directory that outlives its process, or a real control plane with the chart. Nothing judges claims
-when they are written: that is the cluster whose webhook is down and lets everything in.
+Admission webhooks are not registered, so invalid objects can reach the controllers.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ HOSTED_ONLY = ("--hosted-controller-enabled", "--no-route53-controller-enabled",
 
 
 class EmbeddedApi:
-    """The embedded API as a process; `module` is what is run."""
+    """The embedded API server, started as `python -m <module>`."""
 
     address = "127.0.0.1"
 
@@ -53,7 +52,7 @@ class EmbeddedApi:
 
     def start(self) -> None:
         self._program.start()
-        poll_until(self._answers, "an answer of the API")
+        poll_until(self._answers, "the API server to become ready")
 
     def end(self, signum: int) -> None:
         self._program.stop(signum)
@@ -62,11 +61,10 @@ class EmbeddedApi:
         self._program.stop()
 
     async def install(self, client: Client) -> None:
-        """Put everything into the API that the product needs there."""
         await install(client)
 
     async def compact_history(self, client: Client) -> None:
-        """Write more than the API keeps for watches that resume."""
+        """Overflow the watch history so that old resource versions expire."""
         for number in range(2 * small_history.EVENTS):
             await touch_namespace(client, number)
 
@@ -95,7 +93,7 @@ class EmbeddedApi:
 
 
 class RealApi:
-    """A control plane with the chart on it; managers and name servers have the rendered arguments and their ServiceAccounts."""
+    """A real control plane with the chart installed."""
 
     def __init__(self, folder: Path, folder_of_programs: Path) -> None:
         home = folder / "plane"
@@ -105,17 +103,17 @@ class RealApi:
         self.address = host_address()
         self.port = self.plane.port
         self.kubeconfig = self.plane.kubeconfig
-        self._has_begun = False
+        self._started = False
 
     def start(self) -> None:
-        if self._has_begun:
+        if self._started:
             self.plane.start_api()
         else:
-            self._has_begun = True
+            self._started = True
             self.plane.start()
 
     def end(self, signum: int) -> None:
-        """End the API server; etcd goes on."""
+        """Stop the API server, leaving etcd running."""
         self.plane.api.stop(signum)
 
     def stop(self) -> None:
@@ -125,7 +123,7 @@ class RealApi:
         await asyncio.to_thread(self.installation.install)
 
     async def compact_history(self, client: Client) -> None:
-        """Have etcd forget what was, and the API server what it kept of it."""
+        """Compact etcd and restart the API server to clear its watch cache."""
         await touch_namespace(client, 1)
         await asyncio.to_thread(self.plane.compact)
         await asyncio.to_thread(self.plane.api.stop, signal.SIGKILL)
@@ -141,14 +139,14 @@ class RealApi:
 
 
 class Cluster:
-    """One API, its name server `dns-api-up`, and managers by name. Use `running`."""
+    """An API server with its name servers and managers. Create one with `run_cluster`."""
 
-    def __init__(self, folder: Path, manager_words: Sequence[str], environment: dict[str, str], api: str) -> None:
+    def __init__(self, folder: Path, extra_args: Sequence[str], environment: dict[str, str], api: str) -> None:
         self.folder = folder
         real = binary_dir()
         self.api: EmbeddedApi | RealApi = EmbeddedApi(folder, api) if real is None else RealApi(folder, real)
         self.managers: dict[str, ManagedProcess] = {}
-        self._words = tuple(manager_words)
+        self._args = tuple(extra_args)
         self._environment = environment
         self._servers: list[ServerProcess] = []
 
@@ -158,7 +156,7 @@ class Cluster:
         return self._servers[0]
 
     def start_server(self, name: str) -> ServerProcess:
-        """Run a name server; nobody is told of it."""
+        """Start a name server without publishing its endpoint."""
         folder = self.folder / name
         folder.mkdir()
         server = ServerProcess(folder, *self.api.server_args(name))
@@ -174,10 +172,10 @@ class Cluster:
         entry: Sequence[str] = ("-m", "cli.main"),
         words: Sequence[str] | None = None,
     ) -> None:
-        """Run a manager, whose API is behind a port of its own when one is given."""
+        """Start a manager. `api_port` overrides the API server port, for example to use a proxy."""
         own = self.api.manager_args(name, api_port) if words is None else words
         environment = self._environment | {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
-        line = [sys.executable, *entry, *own, *self._words]
+        line = [sys.executable, *entry, *own, *self._args]
         fork = "cli.main" in entry  # Other entry points patch the product before importing it.
         self.managers[name] = ManagedProcess(line, self.folder / f"{name}.log", environment, fork=fork)
         self.managers[name].start()
@@ -200,7 +198,7 @@ class Cluster:
 async def run_cluster(
     folder: Path, words: Sequence[str] = HOSTED_ONLY, environment: dict[str, str] | None = None, api: str = API
 ) -> AsyncIterator[Cluster]:
-    """Run API and name server, installed and announced; a test starts its managers."""
+    """Run an API server and one name server. The test starts the managers."""
     cluster = Cluster(folder, words, environment or {}, api)
     try:
         await asyncio.to_thread(cluster.api.start)
@@ -214,12 +212,12 @@ async def run_cluster(
 
 
 async def touch_namespace(client: Client, number: int) -> None:
-    """Write something that nobody heeds."""
+    """Make a write that the controllers ignore."""
     await client.patch_merge(NAMESPACES, {"metadata": {"annotations": {"number": str(number)}}}, name=SYSTEM_NAMESPACE)
 
 
 async def publish_server_endpoints(cluster: Cluster, client: Client, servers: dict[str, int]) -> None:
-    """Name all ready name servers, with their ports, as the cluster's Service would; one slice for each port."""
+    """Create an EndpointSlice for each name server. `servers` maps names to ports."""
     for name, port in servers.items():
         endpoint = {
             "addresses": [cluster.api.address],
@@ -242,7 +240,7 @@ async def publish_server_endpoints(cluster: Cluster, client: Client, servers: di
 
 
 async def wait_for_leader(client: Client, accepts: Callable[[str], bool] = bool, limit_s: float = 30.0) -> str:
-    """Follow the Lease until its holder is one that is accepted, and return it."""
+    """Wait for a Lease holder that satisfies `accepts`, and return its identity."""
     async with asyncio.timeout(limit_s):
         listing = await client.list(LEASES, namespace=SYSTEM_NAMESPACE)
         for obj in listing.items:
@@ -252,4 +250,4 @@ async def wait_for_leader(client: Client, accepts: Callable[[str], bool] = bool,
         async for event in events:
             if event.object.get("spec") and accepts(holder := event.object["spec"].get("holderIdentity") or ""):
                 return holder
-    raise AssertionError("the watch of Leases has ended")
+    raise AssertionError("the Lease watch ended unexpectedly")

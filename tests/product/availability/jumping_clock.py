@@ -1,4 +1,4 @@
-"""`dns-api` in a process whose wall clock is a day ahead, a day behind or right, each for half a second."""
+"""Run `dns-api` with a wall clock that jumps by a day or two every half second."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def jumping_now() -> datetime:
 
 
 if __name__ == "__main__":
-    kube.timestamp.utc_now = jumping_now  # before anybody takes it as a default
+    kube.timestamp.utc_now = jumping_now  # Patch before modules bind it as a default argument.
     from cli.main import main
 
     main()

@@ -1,4 +1,4 @@
-"""A TCP proxy that cuts every connection through it when told to, between a manager and its API."""
+"""A TCP proxy for interrupting connections between a manager and the API server."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ CHUNK_OCTETS = 65536
 
 
 class DisconnectingProxy:
-    """Listens while it is entered, and carries bytes to one port of this host."""
+    """An async context manager that forwards connections to a local port."""
 
     def __init__(self, port: int) -> None:
         self._target = port
@@ -18,7 +18,7 @@ class DisconnectingProxy:
         self._server: asyncio.Server | None = None
         self.cuts = 0
         self.is_open = True
-        """Whether connections are carried at all."""
+        """Whether new connections are forwarded."""
 
     @property
     def port(self) -> int:
@@ -38,13 +38,13 @@ class DisconnectingProxy:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def disconnect(self) -> None:
-        """End every connection, whatever is on its way."""
+        """Abort all connections, discarding data in flight."""
         self.cuts += bool(self._tasks)
         for task in self._tasks:
             task.cancel()
 
     async def disconnect_every(self, pause_s: float) -> None:
-        """Cut again and again until cancelled."""
+        """Disconnect periodically until cancelled."""
         while True:
             await asyncio.sleep(pause_s)
             self.disconnect()

@@ -1,4 +1,4 @@
-"""What managers publish while they are disturbed: every spec of every HostedZone manifest, as a watch tells it."""
+"""Record every published version of a HostedZone."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Publications:
     seen: list[tuple[int, str]] = field(default_factory=list)
 
     def assert_each_once(self) -> None:
-        """Every content was written once, under a serial of its own that is larger than the one before."""
+        """Assert that serials strictly increase and no digest repeats."""
         serials = [serial for serial, _ in self.seen]
         assert serials == sorted(set(serials)), serials
         assert len({digest for _, digest in self.seen}) == len(self.seen), self.seen
@@ -26,11 +26,11 @@ class Publications:
 
 @asynccontextmanager
 async def watch_publications(client: Client, namespace: str) -> AsyncIterator[Publications]:
-    """Follow a namespace with a watch that nothing disturbs."""
+    """Record HostedZone spec changes in a namespace."""
     found = Publications()
     start = (await client.list(HOSTED_ZONES, namespace=namespace)).resource_version
 
-    async def follow() -> None:
+    async def watch() -> None:
         generation = 0
         async for event in client.watch(HOSTED_ZONES, resource_version=start, namespace=namespace, bookmarks=False):
             spec = event.object["spec"]
@@ -39,7 +39,7 @@ async def watch_publications(client: Client, namespace: str) -> AsyncIterator[Pu
             generation = event.object["metadata"]["generation"]
             found.seen.append((spec["serial"], spec["digest"]))
 
-    task = asyncio.create_task(follow())
+    task = asyncio.create_task(watch())
     try:
         yield found
     finally:

@@ -1,4 +1,4 @@
-"""The embedded API server with a history that is compacted after a few hundred writes: `… --data-dir DIR --port N`."""
+"""Run the embedded API server with a short watch history."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two managers, of which one ends, loses its API or its watches in the middle of a batch: nothing is lost, nothing is written twice."""
+"""Manager and API server failures during a batch lose no changes and publish none twice."""
 
 from __future__ import annotations
 
@@ -58,14 +58,14 @@ async def apply(stage: Harness, claims: Iterable[Claim]) -> None:
         await stage.apply(each.manifest())
 
 
-async def settled(stage: Harness, claims: list[Claim], published: Publications, limit_s: float = TAKEOVER_S) -> None:
-    """Wait until all is Programmed; then every answer is right, and no content was published twice."""
+async def assert_converged(stage: Harness, claims: list[Claim], published: Publications, limit_s: float = TAKEOVER_S) -> None:
+    """Wait for Programmed, then check the DNS answers and that no version was published twice."""
     await stage.until_all_programmed(RECORD_SETS, [each.name for each in claims], limit_s)
     stage.assert_answered(claims)
     published.assert_each_once()
 
 
-async def test_a_leader_that_is_told_to_end_hands_over_at_once(
+async def test_leader_hands_over_promptly_on_sigterm(
     cluster: Cluster, client: Client, stage: Harness
 ) -> None:
     cluster.start_manager("first")
@@ -76,12 +76,12 @@ async def test_a_leader_that_is_told_to_end_hands_over_at_once(
         await apply(stage, batch(count=COUNT // 2))
         ending = asyncio.to_thread(cluster.managers["first"].stop)
         await asyncio.gather(ending, apply(stage, batch(COUNT // 2, COUNT // 2)))
-        await settled(stage, batch(), published, limit_s=20.0)
+        await assert_converged(stage, batch(), published, limit_s=20.0)
         assert await wait_for_leader(client) == "second"
 
 
 @pytest.mark.slow
-async def test_a_leader_that_is_killed_is_replaced(cluster: Cluster, client: Client, stage: Harness) -> None:
+async def test_killed_leader_is_replaced(cluster: Cluster, client: Client, stage: Harness) -> None:
     cluster.start_manager("first")
     assert await wait_for_leader(client) == "first"
     cluster.start_manager("second")
@@ -90,12 +90,12 @@ async def test_a_leader_that_is_killed_is_replaced(cluster: Cluster, client: Cli
         await apply(stage, batch(count=COUNT // 2))
         killing = asyncio.to_thread(cluster.managers["first"].stop, signal.SIGKILL)
         await asyncio.gather(killing, apply(stage, batch(COUNT // 2, COUNT // 2)))
-        await settled(stage, batch(), published)
+        await assert_converged(stage, batch(), published)
         assert await wait_for_leader(client) == "second"
 
 
 @pytest.mark.slow
-async def test_an_api_that_is_killed_and_comes_back_is_taken_up_again(
+async def test_manager_recovers_after_api_server_crash(
     cluster: Cluster, client: Client, stage: Harness
 ) -> None:
     cluster.start_manager("first")
@@ -105,48 +105,48 @@ async def test_an_api_that_is_killed_and_comes_back_is_taken_up_again(
     await asyncio.to_thread(cluster.api.start)
     async with watch_publications(client, stage.namespace) as published:
         await apply(stage, batch(COUNT, 10))
-        await settled(stage, batch(count=COUNT + 10), published)
+        await assert_converged(stage, batch(count=COUNT + 10), published)
     assert await wait_for_leader(client) == "first"
 
 
 @pytest.mark.slow
-async def test_watches_that_are_cut_every_second_lose_nothing(cluster: Cluster, client: Client, stage: Harness) -> None:
-    async with DisconnectingProxy(cluster.api.port) as cutter:
-        cluster.start_manager("first", api_port=cutter.port)
+async def test_repeated_watch_disconnects_lose_no_changes(cluster: Cluster, client: Client, stage: Harness) -> None:
+    async with DisconnectingProxy(cluster.api.port) as proxy:
+        cluster.start_manager("first", api_port=proxy.port)
         await stage.set_up()
-        cutting = asyncio.create_task(cutter.disconnect_every(1.0))
+        cutting = asyncio.create_task(proxy.disconnect_every(1.0))
         async with watch_publications(client, stage.namespace) as published:
             for number in range(0, COUNT, 10):
                 await apply(stage, batch(number, 10))
                 await asyncio.sleep(30 / COUNT)
-            await settled(stage, batch(), published)
+            await assert_converged(stage, batch(), published)
         cutting.cancel()
-        assert cutter.cuts >= 3
+        assert proxy.cuts >= 3
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("api", ["tests.product.availability.small_history"])
-async def test_a_manager_that_was_cut_off_longer_than_history_lasts_lists_again(
+async def test_manager_relists_after_watch_history_expires(
     cluster: Cluster, client: Client, stage: Harness
 ) -> None:
-    async with DisconnectingProxy(cluster.api.port) as cutter:
-        cluster.start_manager("first", api_port=cutter.port)
+    async with DisconnectingProxy(cluster.api.port) as proxy:
+        cluster.start_manager("first", api_port=proxy.port)
         await stage.set_up()
         await apply(stage, batch(count=20))
-        cutter.is_open = False
-        cutter.disconnect()
+        proxy.is_open = False
+        proxy.disconnect()
         await cluster.api.compact_history(client)
-        cutter.is_open = True
+        proxy.is_open = True
         async with watch_publications(client, stage.namespace) as published:
             await apply(stage, batch(20, 10))
-            await settled(stage, batch(count=30), published)
+            await assert_converged(stage, batch(count=30), published)
         assert "resourceVersion expired; relisting" in cluster.managers["first"].log.read_text()
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 
 @pytest.mark.slow
-async def test_clocks_that_jump_by_days_change_nothing(cluster: Cluster, client: Client, stage: Harness) -> None:
+async def test_wall_clock_jumps_do_not_affect_leadership_or_publishing(cluster: Cluster, client: Client, stage: Harness) -> None:
     jumping = ("-m", "tests.product.availability.jumping_clock")
     cluster.start_manager("first", entry=jumping)
     assert await wait_for_leader(client) == "first"
@@ -156,15 +156,15 @@ async def test_clocks_that_jump_by_days_change_nothing(cluster: Cluster, client:
         for number in range(0, 60, 10):
             await apply(stage, batch(number, 10))
             await asyncio.sleep(0.3)
-        await settled(stage, batch(count=60), published)
+        await assert_converged(stage, batch(count=60), published)
     assert await wait_for_leader(client) == "first"
 
 
 @pytest.mark.slow
-async def test_claims_that_nobody_judged_when_they_were_written_hold_up_no_other(
+async def test_invalid_record_sets_do_not_block_valid_ones(
     cluster: Cluster, stage: Harness
 ) -> None:
-    """The webhook was down and its failure policy let everything in."""
+    """The invalid RecordSets are stored because no webhook is registered."""
     cluster.start_manager("first")
     good = claim("good", "A", "192.0.2.1")
     bad = {"long": (".".join(["a" * 60] * 5), "255"), "shouted": ("UPPER", "lowercase")}

@@ -1,4 +1,4 @@
-"""Two name servers that are replaced one after the other under load: no query is lost that one retry does not recover."""
+"""During a rolling restart of two name servers, every query succeeds within one retry."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ from tests.product.server_process import ServerProcess
 from tests.server.client import DnsClient, records
 from tools.polling import poll_until
 
-ASKERS = 4
+CLIENTS = 4
 REPLY_S = 0.25
 ROUNDS = 2
 BETWEEN = 100
-"""Answers between two restarts: a Deployment, too, waits for a while after a pod is ready."""
+"""Number of answers to wait for between restarts."""
 
 
 class Load:
-    """Asks one server, and the other one when nothing comes back, as resolvers do."""
+    """A query generator that, like a resolver, retries on the other server after a timeout."""
 
     def __init__(self, targets: list[DnsClient], name: str, expected: object) -> None:
         self._targets = targets
@@ -39,27 +39,27 @@ class Load:
         self._changed = asyncio.Condition()
 
     async def run(self, first: int) -> None:
-        """Ask until cancelled."""
+        """Send queries until cancelled."""
         while True:
             order = self._targets[first:] + self._targets[:first]
             first = 1 - first
-            if await self._ask(order[0]):
+            if await self._query(order[0]):
                 self.counts["answered"] += 1
                 async with self._changed:
                     self._changed.notify_all()
-            elif await self._ask(order[1]):
+            elif await self._query(order[1]):
                 self.counts["answered after a retry"] += 1
             else:
                 self.counts["lost"] += 1
             await asyncio.sleep(0.002)
 
     async def until_answered_more(self, count: int) -> None:
-        """Wait for some more answers at the first attempt."""
+        """Wait until `count` more queries succeed on the first attempt."""
         goal = self.counts["answered"] + count
         async with asyncio.timeout(30), self._changed:
             await self._changed.wait_for(lambda: self.counts["answered"] >= goal)
 
-    async def _ask(self, target: DnsClient) -> bool:
+    async def _query(self, target: DnsClient) -> bool:
         with suppress(dns.exception.Timeout, OSError):
             query = dns.message.make_query(self._name, "A")
             reply = await dns.asyncquery.udp(query, target.host, REPLY_S, target.port)
@@ -69,7 +69,7 @@ class Load:
 
 
 @pytest.mark.slow
-async def test_a_rolling_restart_loses_no_query(tmp_path: Path) -> None:
+async def test_rolling_restart_loses_no_queries(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster, cluster.connect() as client:
         second = await asyncio.to_thread(cluster.start_server, "dns-api-b")
         await publish_server_endpoints(cluster, client, {"dns-api-b": second.dns.port})
@@ -80,7 +80,7 @@ async def test_a_rolling_restart_loses_no_query(tmp_path: Path) -> None:
         each = claim("www", "A", "192.0.2.1")
         await stage.set_up(each)
         load = Load([cluster.server.dns, second.dns], f"www.{stage.domain}", each.records(stage.domain))
-        tasks = [asyncio.create_task(load.run(number % 2)) for number in range(ASKERS)]
+        tasks = [asyncio.create_task(load.run(number % 2)) for number in range(CLIENTS)]
         for server in [cluster.server, second] * ROUNDS:
             await asyncio.to_thread(_replace, server)
             await load.until_answered_more(BETWEEN)
@@ -93,7 +93,7 @@ async def test_a_rolling_restart_loses_no_query(tmp_path: Path) -> None:
 
 
 def _replace(server: ServerProcess) -> None:
-    """End a server in order and start it again; the next one waits until this one is ready, as a Deployment does."""
+    """Restart a server gracefully and wait for readiness."""
     assert server.stop() == 0
     server.start()
-    poll_until(lambda: server.readiness()[0] == 200, "a server that is ready")
+    poll_until(lambda: server.readiness()[0] == 200, "the name server to become ready")

@@ -1,4 +1,4 @@
-"""A leader that ends, dies or freezes in the middle of a batch for a provider: the next one finishes it, and nothing is done twice."""
+"""When the leader fails during a provider batch, its successor finishes without repeating changes."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ NAMES = [f"host-{number}" for number in range(COUNT)]
 
 
 @dataclass(frozen=True, slots=True)
-class Scene:
-    """A zone at a provider, and two managers of which `first` leads."""
+class Scenario:
+    """A cloud zone and two managers. The manager named `first` is the initial leader."""
 
     cloud: Cloud
     cluster: Cluster
@@ -48,7 +48,7 @@ class Scene:
     async def claim(self, names: list[str], address: str) -> None:
         await self.apply(*(self.cloud.address(each, address) for each in names))
 
-    async def settled(self, names: list[str]) -> None:
+    async def until_programmed(self, names: list[str]) -> None:
         await self.stage.until_all_programmed(RECORD_SETS, names, limit_s=TAKEOVER_S)
 
     def assert_nothing_was_done_twice(self) -> None:
@@ -57,111 +57,111 @@ class Scene:
 
 
 @asynccontextmanager
-async def playing(folder: Path, cloud: Cloud) -> AsyncIterator[Scene]:
+async def run_scenario(folder: Path, cloud: Cloud) -> AsyncIterator[Scenario]:
     async with run_cluster(folder, cloud.args, cloud.environment) as cluster, cluster.connect() as client:
         cluster.start_manager("first")
         assert await wait_for_leader(client) == "first"
         cluster.start_manager("second")
         namespace = f"test-{secrets.token_hex(4)}"
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
-        scene = Scene(cloud, cluster, client, Harness(client, cluster.server.dns, namespace, cloud.domain))
-        await scene.apply(*cloud.claims())
-        await scene.stage.until_programmed(ZONES, "zone")
+        scenario = Scenario(cloud, cluster, client, Harness(client, cluster.server.dns, namespace, cloud.domain))
+        await scenario.apply(*cloud.claims())
+        await scenario.stage.until_programmed(ZONES, "zone")
         await asyncio.to_thread(cloud.add_foreign_record)
-        yield scene
+        yield scenario
         assert cluster.logged_errors() == ""
 
 
 @pytest.fixture(params=CLOUDS, ids=["route53", "cloudflare"])
-async def scene(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Scene]:
+async def scenario(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Scenario]:
     with request.param() as cloud:
-        async with playing(tmp_path, cloud) as scene:
-            yield scene
+        async with run_scenario(tmp_path, cloud) as scenario:
+            yield scenario
 
 
 def expected(address: str) -> dict[str, set[str]]:
     return {FOREIGN: {"192.0.2.99"}} | {name: {address} for name in NAMES}
 
 
-def once(wanted: bool, strike: Callable[[], None]) -> tuple[Callable[[bool], None], threading.Event]:
-    """Return what strikes at the first question that writes, or that does not, and what tells that it has."""
-    struck = threading.Event()
+def once(on_write: bool, action: Callable[[], None]) -> tuple[Callable[[bool], None], threading.Event]:
+    """Return a callback that runs `action` on the first write (or read), and an event that it sets."""
+    triggered = threading.Event()
 
-    def heard(writes: bool) -> None:
-        if writes is wanted and not struck.is_set():
-            struck.set()
-            strike()
+    def callback(writes: bool) -> None:
+        if writes is on_write and not triggered.is_set():
+            triggered.set()
+            action()
 
-    return heard, struck
-
-
-@pytest.mark.slow
-async def test_a_leader_that_is_told_to_end_leaves_a_batch_to_the_next(scene: Scene) -> None:
-    await scene.claim(NAMES[: COUNT // 2], "192.0.2.1")
-    ending = asyncio.to_thread(scene.cluster.managers["first"].stop)
-    await asyncio.gather(ending, scene.claim(NAMES[COUNT // 2 :], "192.0.2.1"))
-    await scene.settled(NAMES)
-    assert await wait_for_leader(scene.client) == "second"
-    assert scene.cloud.addresses() == expected("192.0.2.1")
-    scene.assert_nothing_was_done_twice()
+    return callback, triggered
 
 
 @pytest.mark.slow
-async def test_a_leader_is_killed_while_its_batch_is_under_way(scene: Scene) -> None:
-    """It is dead before the provider has done what it asked for, and never hears that it was done."""
-    pid = scene.cluster.managers["first"].pid
-    heard, struck = once(True, lambda: os.kill(pid, signal.SIGKILL))
-    scene.cloud.listen(heard)
-    await scene.claim(NAMES, "192.0.2.1")
-    await scene.settled(NAMES)
-    assert struck.is_set()
-    assert await wait_for_leader(scene.client) == "second"
-    assert scene.cloud.addresses() == expected("192.0.2.1")
-    scene.assert_nothing_was_done_twice()
+async def test_successor_finishes_batch_after_leader_sigterm(scenario: Scenario) -> None:
+    await scenario.claim(NAMES[: COUNT // 2], "192.0.2.1")
+    ending = asyncio.to_thread(scenario.cluster.managers["first"].stop)
+    await asyncio.gather(ending, scenario.claim(NAMES[COUNT // 2 :], "192.0.2.1"))
+    await scenario.until_programmed(NAMES)
+    assert await wait_for_leader(scenario.client) == "second"
+    assert scenario.cloud.addresses() == expected("192.0.2.1")
+    scenario.assert_nothing_was_done_twice()
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("writes", [False, True], ids=["between look and write", "while it writes"])
-async def test_a_leader_that_was_frozen_writes_nothing_any_more(scene: Scene, writes: bool) -> None:
-    """It thaws with what it was told before others led, and has to let go of it."""
-    first = scene.cluster.managers["first"]
-    heard, struck = once(writes, lambda: os.kill(first.pid, signal.SIGSTOP))
-    scene.cloud.listen(heard)
+async def test_batch_is_not_repeated_when_leader_is_killed_mid_request(scenario: Scenario) -> None:
+    """The provider applies the batch, but the leader never receives the response."""
+    pid = scenario.cluster.managers["first"].pid
+    callback, triggered = once(True, lambda: os.kill(pid, signal.SIGKILL))
+    scenario.cloud.listen(callback)
+    await scenario.claim(NAMES, "192.0.2.1")
+    await scenario.until_programmed(NAMES)
+    assert triggered.is_set()
+    assert await wait_for_leader(scenario.client) == "second"
+    assert scenario.cloud.addresses() == expected("192.0.2.1")
+    scenario.assert_nothing_was_done_twice()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("writes", [False, True], ids=["between read and write", "while it writes"])
+async def test_suspended_leader_writes_nothing_after_resuming(scenario: Scenario, writes: bool) -> None:
+    """The old leader resumes with stale state after another manager has taken over."""
+    first = scenario.cluster.managers["first"]
+    callback, triggered = once(writes, lambda: os.kill(first.pid, signal.SIGSTOP))
+    scenario.cloud.listen(callback)
     try:
-        await scene.claim(NAMES, "192.0.2.1")
-        await asyncio.to_thread(struck.wait, 30)
-        assert await wait_for_leader(scene.client, lambda each: each == "second", limit_s=TAKEOVER_S) == "second"
-        await scene.settled(NAMES)
-        scene.assert_nothing_was_done_twice()
-        await scene.claim(NAMES, "192.0.2.2")
-        await scene.settled(NAMES)
-        written = await quiet(scene)
-        done = scene.cloud.change_counts().copy()
+        await scenario.claim(NAMES, "192.0.2.1")
+        await asyncio.to_thread(triggered.wait, 30)
+        assert await wait_for_leader(scenario.client, lambda each: each == "second", limit_s=TAKEOVER_S) == "second"
+        await scenario.until_programmed(NAMES)
+        scenario.assert_nothing_was_done_twice()
+        await scenario.claim(NAMES, "192.0.2.2")
+        await scenario.until_programmed(NAMES)
+        written = await until_idle(scenario)
+        done = scenario.cloud.change_counts().copy()
     finally:
         os.kill(first.pid, signal.SIGCONT)
-    await asyncio.to_thread(poll_until, lambda: "lost leadership" in first.output(), "the end of its leadership")
-    await asyncio.to_thread(first.stop)  # it finishes what it has begun
-    assert scene.cloud.change_counts() == done
-    assert await versions(scene) == written
-    assert scene.cloud.addresses() == expected("192.0.2.2")
-    assert scene.cloud.rejected_writes() == []
-    assert await wait_for_leader(scene.client) == "second"
+    await asyncio.to_thread(poll_until, lambda: "lost leadership" in first.output(), "the manager to lose leadership")
+    await asyncio.to_thread(first.stop)  # Graceful shutdown completes any work in progress.
+    assert scenario.cloud.change_counts() == done
+    assert await versions(scenario) == written
+    assert scenario.cloud.addresses() == expected("192.0.2.2")
+    assert scenario.cloud.rejected_writes() == []
+    assert await wait_for_leader(scenario.client) == "second"
 
 
-async def quiet(scene: Scene) -> dict[tuple[str, str], str]:
-    """Wait until nothing has been written for a while; return the version of everything."""
-    before, now = None, await versions(scene)
+async def until_idle(scenario: Scenario) -> dict[tuple[str, str], str]:
+    """Wait until writes stop, and return the resource versions."""
+    before, now = None, await versions(scenario)
     async with asyncio.timeout(TAKEOVER_S):
         while before != now:
             await asyncio.sleep(2.0)
-            before, now = now, await versions(scene)
+            before, now = now, await versions(scenario)
     return now
 
 
-async def versions(scene: Scene) -> dict[tuple[str, str], str]:
-    """Return the version of everything that a manager writes."""
+async def versions(scenario: Scenario) -> dict[tuple[str, str], str]:
+    """Return the resourceVersion of every Zone, RecordSet and ZoneUnit."""
     found = {}
     for ref in (ZONES, RECORD_SETS, ZONE_UNITS):
-        for each in (await scene.client.list(ref, namespace=scene.namespace)).items:
+        for each in (await scenario.client.list(ref, namespace=scenario.namespace)).items:
             found[ref.kind, each["metadata"]["name"]] = each["metadata"]["resourceVersion"]
     return found

@@ -1,7 +1,4 @@
-"""What is there before the product starts, and what no admission judged.
-
-In a cluster that happens when the webhook is not installed yet, or when objects were put back from a backup.
-"""
+"""Cases for objects that bypassed admission, as happens when a backup is restored before the webhook is installed."""
 
 from __future__ import annotations
 
@@ -22,7 +19,7 @@ NAMELESS = "of-no-class"
 
 
 async def seed_objects(client: Client) -> None:
-    """Have the claims in an API that no product has been started on."""
+    """Create the objects before the manager first starts."""
     spec = {"display": {"name": "Two"}, "versions": [version(), version("v2")]}
     await client.create(PROVIDERS, manifest("Provider", TWO_STORAGES["name"], spec))
     for namespace, objects in ((NAMESPACE, _claims()), (PAGE_LOST, _zone_with_a_page_lost())):
@@ -43,7 +40,7 @@ def _claims() -> list[dict[str, Any]]:
 
 
 def _zone_with_a_page_lost() -> list[dict[str, Any]]:
-    """A snapshot of which a page is missing, and a record that has to stay as it was served: nobody knows how that was."""
+    """Return a snapshot with a missing page and a disallowed record whose served value cannot be recovered."""
     lost = {**item(PAGE_LOST, "lost"), "name": "lost", "allowed": False}
     unit = zone_unit_manifest(PAGE_LOST, item(PAGE_LOST, WWW.name), lost, domain="page-lost.test")
     digest = f"sha256:{'0' * 64}"
@@ -63,7 +60,7 @@ def _zone_with_a_page_lost() -> list[dict[str, Any]]:
 
 
 async def already_seeded(stage: Harness) -> None:
-    """Nothing is left to do: the claims were there when the product was started."""
+    """Do nothing, because `seed_objects` has already created the objects."""
 
 
 ADMISSION_BYPASS_CASES = [

@@ -1,4 +1,4 @@
-"""One `dns-api up` for the tests of the contract, with some claims from before its first start."""
+"""A shared `dns-api up` process, seeded with objects that bypassed admission."""
 
 from __future__ import annotations
 

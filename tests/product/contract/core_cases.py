@@ -1,7 +1,4 @@
-"""What leads to which condition: the reasons that core, or the hosted provider, gives by itself.
-
-A step is a write to the API, or waiting for what the API shows.
-"""
+"""Cases that produce each condition reason set by the core controller or the hosted provider."""
 
 from __future__ import annotations
 
@@ -40,7 +37,7 @@ async def no_zone(stage: Harness) -> None:
 
 
 async def name_does_not_fit(stage: Harness) -> None:
-    """The claim comes before its Zone, so that admission cannot know."""
+    """Create the RecordSet before its Zone, so admission cannot check the full name's length."""
     await stage.apply(TOO_LONG.manifest(name=WWW.name))
     await stage.set_up()
 
@@ -51,7 +48,7 @@ async def class_deleted(stage: Harness) -> None:
 
 
 async def class_with_foreign_provider(stage: Harness) -> None:
-    """A class of the hosted controller with another Provider."""
+    """Create a ZoneClass that names the hosted controller but a different Provider."""
     other = FakeProvider(stage)
     await other.install()
     await other.apply_class(controllerName=CONTROLLER)
@@ -63,11 +60,11 @@ async def class_with_a_server_twice(stage: Harness) -> None:
 
 
 async def class_of_another_namespace(stage: Harness) -> None:
-    beside = replace(stage, namespace=f"{stage.namespace}-beside")
-    await _create_namespace(beside)
-    await beside.apply(zone_class())
+    neighbor = replace(stage, namespace=f"{stage.namespace}-beside")
+    await _create_namespace(neighbor)
+    await neighbor.apply(zone_class())
     manifest = zone(stage.domain)
-    manifest["spec"]["zoneClassRef"]["namespace"] = beside.namespace
+    manifest["spec"]["zoneClassRef"]["namespace"] = neighbor.namespace
     await stage.apply(manifest)
     await stage.apply(WWW.manifest())
 
@@ -177,38 +174,38 @@ async def provider_status_missing(stage: Harness) -> None:
 
 
 async def record_set_restored_without_grant(stage: Harness) -> None:
-    """A ledger was applied that holds a record which nothing is served of, and whose claim the Zone lets in no longer."""
-    beside = replace(stage, namespace=f"{stage.namespace}-beside")
-    await _create_namespace(beside)
+    """Restore a ZoneUnit with an item that was never served and that the Zone no longer allows."""
+    neighbor = replace(stage, namespace=f"{stage.namespace}-beside")
+    await _create_namespace(neighbor)
     manifest = WWW.manifest()
-    manifest["spec"]["zoneRef"]["namespace"] = beside.namespace
+    manifest["spec"]["zoneRef"]["namespace"] = neighbor.namespace
     await stage.apply(manifest)
     await _create_zone_unit(
-        beside,
+        neighbor,
         zone_unit_manifest(
-            beside.namespace, {**item(stage.namespace, WWW.name), "allowed": False}, domain=stage.domain
+            neighbor.namespace, {**item(stage.namespace, WWW.name), "allowed": False}, domain=stage.domain
         ),
     )
-    await beside.apply(zone_class())
-    await beside.apply(zone(stage.domain))
+    await neighbor.apply(zone_class())
+    await neighbor.apply(zone(stage.domain))
 
 
 async def namespace_not_allowed(stage: Harness) -> None:
-    beside = replace(stage, namespace=f"{stage.namespace}-beside")
-    await _create_namespace(beside)
-    await beside.apply(zone_class())
+    neighbor = replace(stage, namespace=f"{stage.namespace}-beside")
+    await _create_namespace(neighbor)
+    await neighbor.apply(zone_class())
     grant = {
         "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": stage.namespace}}},
         "records": [{"name": {"pattern": ".*"}, "types": ["A"]}],
     }
     open_zone = zone(stage.domain)
     open_zone["spec"]["allowedRecordSets"] = [grant]
-    await beside.apply(open_zone)
+    await neighbor.apply(open_zone)
     manifest = WWW.manifest()
-    manifest["spec"]["zoneRef"]["namespace"] = beside.namespace
+    manifest["spec"]["zoneRef"]["namespace"] = neighbor.namespace
     await stage.apply(manifest)
     await stage.until_programmed(RECORD_SETS, WWW.name)
-    await beside.apply(zone(stage.domain))
+    await neighbor.apply(zone(stage.domain))
 
 
 async def zone_unit_full(stage: Harness) -> None:

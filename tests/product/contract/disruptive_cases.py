@@ -1,4 +1,4 @@
-"""Rows that change something for the whole product for a moment: its own Provider, or which of its name servers are live."""
+"""Cases that must run alone because they change the hosted Provider or name server readiness."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ async def hosted_provider_is_gone(stage: Harness) -> None:
 
 
 async def hosted_provider_declares_an_identity(stage: Harness) -> None:
-    """So that admission lets a class through that names one, which the controller knows nothing of."""
+    """Make admission accept an identityRef, which the hosted controller does not support."""
     provider = _hosted_provider()
     provider["spec"]["versions"][0]["identity"] = IDENTITY
     await stage.client.apply(PROVIDERS, provider, manager="dns-api-up", force=True)

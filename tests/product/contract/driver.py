@@ -1,7 +1,4 @@
-"""Writes to the product as its users do, one write at a time, and tells the model of each.
-
-Owns what is done, and the clock that rivals are told apart by; whether it is done right is the model's to say.
-"""
+"""Apply each operation to both the running product and the reference model."""
 
 from __future__ import annotations
 
@@ -30,19 +27,19 @@ VALUES = 65536
 
 
 class Driver:
-    """One product, its model, and what is done to both; `luck` decides what nobody has asked for."""
+    """A product and its model. `rng` chooses the unspecified details of each operation."""
 
     def __init__(self, world: InProcessProduct) -> None:
         self.world = world
         self.model = Model()
         self.rng = Random(0)
         self.operations = 0
-        """Writes that the API took, and ends and starts of processes."""
+        """Number of API writes, process starts and process stops."""
         self._attended = True
-        """Whether a manager may have seen a write since all was settled."""
+        """Whether a manager may have observed a write since the last convergence."""
 
     async def start(self) -> None:
-        """Start the product with a class and two zones, one of which lets another namespace in."""
+        """Start with one ZoneClass and two Zones, one of which grants names to another namespace."""
         await self.world.start()
         for name in (OWNER, TEAM):
             manifest = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
@@ -53,15 +50,15 @@ class Driver:
         await self.make_zone(TWO)
         await self.grant(frozenset(LABELS[:1]))
 
-    # One write each
+    # Single writes
 
     async def make_claim(self, key: Key) -> None:
-        """Create a claim, or edit the one that is there."""
+        """Create a RecordSet, or edit it if it exists."""
         if self._is_live(key):
             await self.edit_claim(key)
             return
         value = self.rng.randrange(VALUES)
-        with suppress(AlreadyExists):  # the former one is on its way out
+        with suppress(AlreadyExists):  # The previous object is still terminating.
             obj = await self.world.client.create(RECORD_SETS, _manifest(key, value))
             self.model.claims[key] = ClaimState(value, 1, obj["metadata"]["creationTimestamp"])
             self.model.owned.pop(key, None)
@@ -93,7 +90,7 @@ class Driver:
         await self._record_write()
 
     async def grant(self, labels: frozenset[str]) -> None:
-        """Have zone one let the other namespace have these names."""
+        """Grant these names in zone one to the team namespace."""
         self.model.grants = labels
         if not self.model.zones.get(ONE, True):
             spec = {"allowedRecordSets": self._zone_manifest(ONE)["spec"].get("allowedRecordSets")}
@@ -101,14 +98,14 @@ class Driver:
         await self._record_write()
 
     async def label_team(self, labelled: bool) -> None:
-        """Give the other namespace the labels that the grant asks for, or take them away."""
+        """Add or remove the namespace labels that the grant selects."""
         labels = TEAM_LABELS if labelled else dict.fromkeys(TEAM_LABELS)
         await self._patch(NAMESPACES, "", TEAM, {"metadata": {"labels": labels}})
         self.model.labelled = labelled
         await self._record_write()
 
     async def set_class(self, namespaces: str) -> None:
-        """Have the class be there, and let zones of these namespaces in: Same or All."""
+        """Apply the ZoneClass with `allowedZones` set to Same or All."""
         manifest = zone_class(ZONE_CLASS)
         manifest["metadata"]["namespace"] = OWNER
         manifest["spec"]["allowedZones"] = {"namespaces": {"from": namespaces}}
@@ -139,17 +136,17 @@ class Driver:
         await self._do(self.world.start_server())
 
     async def converge_and_pause(self) -> None:
-        """What follows is written without a manager, and seen by the next one at once."""
+        """Converge and stop the manager, so that the next one sees all later writes together."""
         await self.converge()
         await self.kill_manager()
         self._attended = False
 
     async def converge(self) -> None:
-        """Have everything run and become quiet, and hold it against the model."""
+        """Start all components and wait until the observed state is stable and matches the model."""
         self.model.unattended = not self._attended
         await self.world.start_server()
         await self.world.start_manager()
-        differences = ["nothing was looked at"]
+        differences = ["no state was observed"]
         try:
             async with asyncio.timeout(LIMIT_S):
                 while differences:
@@ -159,7 +156,7 @@ class Driver:
                     differences = list(self.model.differences(seen))
                     if not differences:
                         await asyncio.sleep(QUIET_S)
-                        differences = ["it is not quiet"] if writes != self.world.writes else []
+                        differences = ["writes have not stopped"] if writes != self.world.writes else []
         except TimeoutError:
             raise AssertionError("\n".join(differences)) from None
         wrong = await wrong_answers(self.world, self.model, seen)
@@ -167,10 +164,10 @@ class Driver:
         self.model.checkpoint(seen)
         self._attended = True
 
-    # Several in a row, which chance alone would seldom put together
+    # Sequences that random steps would rarely produce
 
     async def create_conflicts(self) -> None:
-        """Let several want one name while nobody looks; those who come later are not later by name as well."""
+        """Create conflicting RecordSets, in random name order, while the manager is stopped."""
         zone, label = self.rng.choice((ONE, ONE, TWO)), self.rng.choice(LABELS)
         await self.ensure_zone(zone)
         if self.rng.random() < 0.7:
@@ -184,7 +181,7 @@ class Driver:
         await self.converge()
 
     async def revoke_grant(self) -> None:
-        """Take back what the other namespace was granted and has used, and go on with what it has there."""
+        """Revoke a grant that is in use, then modify the affected RecordSet."""
         key = self.rng.choice([key for label in LABELS for key in _keys(ONE, label) if key.namespace == TEAM])
         await self.ensure_zone(ONE)
         await self._clear(ONE, key.label)
@@ -203,9 +200,9 @@ class Driver:
         await self._mutate_revoked(key)
 
     async def _mutate_revoked(self, key: Key) -> None:
-        """Do to a claim that is shut out what its owner or others may do."""
+        """Run random operations involving a RecordSet whose grant was revoked."""
         rival = self.rng.choice([each for each in _keys(ONE, key.label) if each.conflicts_with(key)])
-        acts: dict[str, Callable[[], Awaitable[None]]] = {
+        actions: dict[str, Callable[[], Awaitable[None]]] = {
             "edit": lambda: self.edit_claim(key),
             "rival": lambda: self.make_claim(rival),
             "settle": self.converge,
@@ -213,12 +210,12 @@ class Driver:
             "delete": lambda: self.delete_claim(key),
             "again": lambda: self.grant(self.model.grants | {key.label}),
         }
-        for name in sorted(self.rng.sample(sorted(acts), self.rng.randint(0, 4)), key=list(acts).index):
-            await acts[name]()
+        for name in sorted(self.rng.sample(sorted(actions), self.rng.randint(0, 4)), key=list(actions).index):
+            await actions[name]()
         await self.converge()
 
     async def remove_class_temporarily(self) -> None:
-        """Take the class away for a while, in which claims come and go."""
+        """Delete the ZoneClass, create and delete RecordSets, then restore it."""
         await self.set_class("All")
         await self.converge()
         await self.delete_class()
@@ -233,7 +230,7 @@ class Driver:
         await self.converge()
 
     async def ensure_zone(self, zone: str) -> None:
-        """Have a zone be there that core accepts."""
+        """Ensure that the Zone exists and can be accepted."""
         if self.model.zone_class != "All":
             await self.set_class("All")
         if self.model.zones.get(zone):
@@ -243,11 +240,11 @@ class Driver:
             await self.make_zone(zone)
 
     def live_claims(self) -> list[Key]:
-        """The claims that are there and are not being deleted."""
+        """Return the RecordSets that exist and are not terminating."""
         return sorted(key for key in self.model.claims if self._is_live(key))
 
     async def _clear(self, zone: str, label: str) -> None:
-        """Have nobody own anything at a name."""
+        """Delete every RecordSet at a name."""
         await self._delete_all(key for key in _keys(zone, label) if self._is_live(key))
         await self.converge()
 
@@ -263,7 +260,7 @@ class Driver:
         self.operations += 1
 
     async def _record_write(self) -> None:
-        """Note what is so after a write, and let the product work for a moment."""
+        """Record the state in the model and briefly yield to the controllers."""
         self.operations += 1
         self.model.record()
         await asyncio.sleep(self.rng.choice(PAUSES_S))
@@ -296,5 +293,5 @@ def _manifest(key: Key, value: int) -> Object:
 
 
 async def _next_second() -> None:
-    """Wait until the API's clock, which has whole seconds, tells another time."""
+    """Wait for the next second, because creation timestamps have one-second resolution."""
     await asyncio.sleep(1.0 - time.time() % 1.0)

@@ -1,7 +1,4 @@
-"""A Provider of the test's own, whose controller the test plays itself, over the API as any controller would.
-
-Owns its contract's versions and what that controller writes: statuses of ZoneClasses and of ZoneUnits.
-"""
+"""A test Provider. The test acts as its controller by writing ZoneClass and ZoneUnit status."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from tests.product.claim import ZONE, ZONE_CLASS, Claim, manifest
 from tests.product.harness import Harness, Object
 
 NOW = "2026-01-01T00:00:00Z"
-ABOUT = "What a test needs."
+ABOUT = "Test schema."
 TYPES = ["A", "TXT"]
 IDENTITY = {"resource": {"group": "contract.test", "kind": "Account"}}
 BUNDLE = base64.b64encode(b"-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n").decode()
@@ -29,18 +26,18 @@ ReportedConditions = tuple[str, str, str]
 
 
 def version(name: str = "v1", *, storage: bool = True, **parts: Any) -> Object:
-    """A version of a contract; `parts` replace or add parts of it."""
+    """Return a Provider version, with `parts` overriding its fields."""
     return {"name": name, "served": True, "storage": storage, "recordSet": {"supportedTypes": TYPES}, **parts}
 
 
 def payload(**properties: Mapping[str, Any]) -> Object:
-    """A schema of an opaque payload."""
+    """Return a payload schema with these properties."""
     described = {name: {"description": ABOUT, **each} for name, each in properties.items()}
     return {"openAPIV3Schema": {"type": "object", "description": ABOUT, "properties": described}}
 
 
 def texts_of_one_version(kind: str, field: str, to_storage: Object) -> list[Object]:
-    """Two versions, of which the storage version knows other values of the payload's field `mode` than the one before."""
+    """Return two Provider versions that allow different values for the payload's `mode` field."""
     others: Object = {"supportedTypes": TYPES} if kind == "recordSet" else {}
     old, new = ({"schemas": {field: payload(mode={"type": "string", "enum": [mode]})}, **others} for mode in ("a", "b"))
     converted = {**old, "conversion": {"toStorage": to_storage}}
@@ -49,7 +46,7 @@ def texts_of_one_version(kind: str, field: str, to_storage: Object) -> list[Obje
 
 @dataclass(frozen=True, slots=True)
 class FakeProvider:
-    """The Provider of one stage."""
+    """A Provider private to one test."""
 
     stage: Harness
 
@@ -58,7 +55,7 @@ class FakeProvider:
         return f"{self.stage.namespace}.contract.test"
 
     async def install(self, *versions: Object) -> None:
-        """Apply the Provider; without versions it has one, which says little."""
+        """Apply the Provider, by default with one minimal version."""
         spec = {"display": {"name": "Contract"}, "versions": list(versions or [version()])}
         obj = {"apiVersion": PROVIDERS.api_version, "kind": "Provider", "metadata": {"name": self.name}, "spec": spec}
         await self.stage.client.apply(PROVIDERS, obj, manager="test", force=True)
@@ -80,14 +77,14 @@ class FakeProvider:
         await self.stage.apply(found)
 
     async def set_class_status(self, status: str = "True", reason: str = "Accepted") -> None:
-        """Write what the ZoneClass's controller says of it."""
+        """Set the ZoneClass's Accepted condition."""
         found = await self.stage.until_exists(ZONE_CLASSES, ZONE_CLASS, lambda _: True)
         generation = found["metadata"]["generation"]
-        told = {"observedGeneration": generation, "conditions": _conditions([("Accepted", status, reason)], generation)}
-        await self._write(ZONE_CLASSES, ZONE_CLASS, told)
+        reported = {"observedGeneration": generation, "conditions": _conditions([("Accepted", status, reason)], generation)}
+        await self._write(ZONE_CLASSES, ZONE_CLASS, reported)
 
     async def set_up(self, *claims: Claim) -> None:
-        """Have a Zone and its claims in the ledger; the provider has not said a word yet."""
+        """Create a Zone and RecordSets and wait for the ZoneUnit, without writing its status."""
         await self.install()
         await self.apply_class()
         await self.set_class_status()
@@ -99,7 +96,7 @@ class FakeProvider:
     async def write_status(
         self, zone: Iterable[ReportedConditions] = (), records: Iterable[ReportedConditions] = ()
     ) -> None:
-        """Write results into the ledger: these for the zone, those for each of its records."""
+        """Write conditions for the zone and for every record set to the ZoneUnit status."""
         unit = await self.stage.until_exists(ZONE_UNITS, ZONE, lambda _: True)
         results = [
             {
@@ -110,12 +107,12 @@ class FakeProvider:
             }
             for item in _items(unit)
         ]
-        told = {
+        reported = {
             "observedGeneration": unit["metadata"]["generation"],
             "zone": {"conditions": _conditions(zone, unit["spec"]["zone"]["observedGeneration"])},
             "recordSets": results,
         }
-        await self._write(ZONE_UNITS, ZONE, told)
+        await self._write(ZONE_UNITS, ZONE, reported)
 
     def _ref(self) -> Object:
         return {"name": self.name, "version": "v1"}
@@ -130,15 +127,15 @@ def _items(unit: Object) -> list[Object]:
     return list(unit["spec"].get("recordSets", ()))
 
 
-def _conditions(told: Iterable[ReportedConditions], generation: int) -> list[Object]:
+def _conditions(reported: Iterable[ReportedConditions], generation: int) -> list[Object]:
     return [
         {
             "type": kind,
             "status": status,
             "reason": reason,
-            "message": f"As the provider says: {reason}.",
+            "message": f"The provider reported {reason}.",
             "observedGeneration": generation,
             "lastTransitionTime": NOW,
         }
-        for kind, status, reason in told
+        for kind, status, reason in reported
     ]

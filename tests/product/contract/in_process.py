@@ -1,6 +1,6 @@
-"""The product in this process: API server, manager and name server, of which the latter two are ended and started one by one.
+"""An in-process API server with a manager and name server that can be restarted separately.
 
-Owns the parts and the order in which they start. Admission is that of the newest manager, be it running or not.
+Admission uses the most recently created manager, even while it is stopped.
 """
 
 from __future__ import annotations
@@ -39,7 +39,6 @@ class InProcessProduct:
         self._server: NameServer | None = None
 
     async def start(self) -> None:
-        """Start everything."""
         self._api = await self._stack.enter_async_context(preinstalled_api(self._folder / "api"))
         self.client = await self._stack.enter_async_context(Client(ClientConfig(self._api.url)))
         for hook in self._make_manager().admission.hooks():
@@ -57,7 +56,6 @@ class InProcessProduct:
         await self.start_server()
 
     async def stop(self) -> None:
-        """Stop everything."""
         await self.kill_manager()
         await self.stop_server()
         await self._stack.aclose()
@@ -68,24 +66,24 @@ class InProcessProduct:
 
     @property
     def target(self) -> DnsClient:
-        """Where the name server is, which has to run."""
+        """A DNS client for the name server, which must be running."""
         assert self._server is not None
         return DnsClient(*self._server.addresses[0])
 
     @property
     def writes(self) -> int:
-        """How many writes the API has committed, without those that elect a leader."""
+        """Number of committed API writes, excluding Leases."""
         return sum(count for resource, count in self._api.writes.items() if resource != LEASES)
 
     async def start_manager(self) -> None:
-        """Start the manager, if it does not run, and wait until it has read everything."""
+        """Start the manager if it is stopped, and wait for its caches to sync."""
         if self._manager is None:
             manager = self._make_manager()
             self._manager = asyncio.create_task(manager.run())
             await manager.synced.wait()
 
     async def kill_manager(self) -> None:
-        """End the manager wherever it is."""
+        """Cancel the manager task."""
         task, self._manager = self._manager, None
         if task is not None:
             task.cancel()
@@ -93,7 +91,6 @@ class InProcessProduct:
                 await task
 
     async def start_server(self) -> None:
-        """Start the name server, if it does not run."""
         if self._server is None:
             config = ServerConfig(
                 listen=(Address("127.0.0.1", 0),),
@@ -107,7 +104,7 @@ class InProcessProduct:
             await publish_server_endpoint(self.client, address.host, address.port)
 
     async def stop_server(self) -> None:
-        """Stop the name server; it stays announced, as one that was killed does."""
+        """Stop the name server but keep its endpoint, as after a crash."""
         server, self._server = self._server, None
         if server is not None:
             await server.stop()
@@ -121,7 +118,7 @@ class InProcessProduct:
         return manager
 
     def _review(self, path: str) -> Any:
-        async def judge(review: Any) -> Any:
+        async def admit(review: Any) -> Any:
             return await self._hooks[path].handler(review)
 
-        return judge
+        return admit

@@ -1,8 +1,7 @@
-"""What has to come of claims, told without the product's code: who owns what, what stands in the ledger, what claims are told.
+"""An independent reference model of record ownership, ZoneUnit items and conditions.
 
-The claims of a model are few and alike: two zones, in one of which another namespace may be granted names. While a manager runs, it is
-not known what it has seen of several writes in a row; so the model knows what may have become of them, and takes from what is seen which
-of these it was. Whatever has been settled once is sure: owners stay owners.
+A running manager may observe any subset of consecutive writes, so the model accepts every possible outcome and
+then adopts the observed one. Ownership established at a checkpoint must not change.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ SERVED: Status = ("True", "Programmed")
 
 
 class Key(NamedTuple):
-    """A RecordSet: its name tells all of it but its value. `number` tells rivals apart."""
+    """A RecordSet's identity. `number` distinguishes RecordSets with the same name and type."""
 
     namespace: str
     zone: str
@@ -35,7 +34,7 @@ class Key(NamedTuple):
         return f"{self.zone}-{self.label}-{self.type.lower()}-{self.number}"
 
     def conflicts_with(self, other: Key) -> bool:
-        """Say whether the two cannot both stand in a zone."""
+        """Return whether the two RecordSets cannot coexist in a zone."""
         return (self.zone, self.label) == (other.zone, other.label) and (
             self.type == other.type or "CNAME" in (self.type, other.type)
         )
@@ -43,7 +42,7 @@ class Key(NamedTuple):
 
 @dataclass(slots=True)
 class ClaimState:
-    """A claim as the API acknowledged it; `window` are all values that it had since all was settled."""
+    """A stored RecordSet. `window` contains all its values since the last checkpoint."""
 
     value: int
     generation: int
@@ -53,7 +52,7 @@ class ClaimState:
 
 
 class ObservedItem(NamedTuple):
-    """An item of the ledger."""
+    """A record set item in a ZoneUnit."""
 
     value: int
     generation: int
@@ -63,7 +62,7 @@ class ObservedItem(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ObservedState:
-    """What the API shows; conditions are those of the newest generation, by type."""
+    """State read from the API, with the current generation's conditions keyed by type."""
 
     zones: Mapping[str, Mapping[str, Status]]
     claims: Mapping[Key, Mapping[str, Status]]
@@ -72,27 +71,27 @@ class ObservedState:
 
 @dataclass(slots=True)
 class Model:
-    """What was written, and what was settled the last time."""
+    """The desired state and the state at the last checkpoint."""
 
     zone_class: str | None = None
-    """None without the class, else the namespaces that it lets in: Same or All."""
+    """The `allowedZones` policy (Same or All), or None if the ZoneClass does not exist."""
     zones: dict[str, bool] = field(default_factory=dict)
-    """The zones that are there, and whether each is being deleted."""
+    """Whether each existing Zone is terminating."""
     grants: frozenset[str] = frozenset()
     labelled: bool = False
-    """Whether the other namespace has the labels that grants ask for."""
+    """Whether the team namespace matches the grant's selector."""
     claims: dict[Key, ClaimState] = field(default_factory=dict)
     owned: dict[Key, int] = field(default_factory=dict)
-    """What stood in the ledger when all was settled the last time, by owner."""
+    """ZoneUnit item values at the last checkpoint."""
     opened: set[str] = field(default_factory=set)
     granted: set[str] = field(default_factory=set)
     been_labelled: bool = False
-    """These three have been so at some moment since all was settled, not all at the same one: nobody sees all things at once."""
+    """These three fields accumulate independently since the last checkpoint, because informers lag independently."""
     unattended: bool = False
-    """No manager has run since all was settled the last time, until the moment at which everything had been written."""
+    """Whether the manager was stopped for all writes since the last checkpoint."""
 
     def record(self) -> None:
-        """Remember what may have been seen at this moment."""
+        """Record the current state as one that the manager may have observed."""
         self.opened.update(zone for zone in self.zones if self.is_open(zone))
         self.granted |= self.grants
         self.been_labelled |= self.labelled
@@ -100,7 +99,7 @@ class Model:
             state.window.add(state.value)
 
     def checkpoint(self, seen: ObservedState) -> None:
-        """Take what is seen, which nothing speaks against, as settled."""
+        """Adopt a verified observation as the new baseline."""
         self.claims = {key: state for key, state in self.claims.items() if not state.deleting}
         self.zones = {zone: deleting for zone, deleting in self.zones.items() if zone in seen.zones}
         self.owned = {key: item.value for key, item in seen.items.items()}
@@ -112,11 +111,11 @@ class Model:
         self.record()
 
     def forget_zone(self, zone: str) -> None:
-        """A zone that was made anew starts with an empty ledger."""
+        """Clear ownership for a re-created Zone."""
         self.owned = {key: value for key, value in self.owned.items() if key.zone != zone}
 
     def is_open(self, zone: str) -> bool:
-        """Say whether core accepts the zone."""
+        """Return whether the core controller should accept the Zone."""
         return zone in self.zones and not self.zones[zone] and self.zone_condition(zone) == GOOD
 
     def zone_condition(self, zone: str) -> Status:
@@ -130,79 +129,79 @@ class Model:
         return key.namespace == HOMES[key.zone] or (self.labelled and key.label in self.grants)
 
     def differences(self, seen: ObservedState) -> Iterator[str]:
-        """Tell what is seen that should not be, and what is not seen that should be."""
+        """Yield the differences between the observed and expected state."""
         yield from self._diff_claims(seen)
         yield from self._diff_zones(seen)
         for key, item in seen.items.items():
             yield from self._diff_item(key, item, seen)
         for key in self.owned.keys() - seen.items.keys():
             if not self.claims[key].deleting:
-                yield f"{key} has lost what it owned"
+                yield f"{key} lost ownership"
         if self.unattended:
-            wanted = set(self._successors())
-            if wanted != seen.items.keys():
-                yield f"the owners are {sorted(seen.items)}, they should be {sorted(wanted)}"
+            expected = set(self._successors())
+            if expected != seen.items.keys():
+                yield f"the owners are {sorted(seen.items)}, they should be {sorted(expected)}"
 
     def _diff_claims(self, seen: ObservedState) -> Iterator[str]:
-        living = {key for key, state in self.claims.items() if not state.deleting}
-        if living != seen.claims.keys():
-            yield f"the claims are {sorted(seen.claims)}, they should be {sorted(living)}"
-        for key in living & seen.claims.keys():
-            told = seen.claims[key]
+        live = {key for key, state in self.claims.items() if not state.deleting}
+        if live != seen.claims.keys():
+            yield f"the claims are {sorted(seen.claims)}, they should be {sorted(live)}"
+        for key in live & seen.claims.keys():
+            conditions = seen.claims[key]
             accepted, programmed = self._accepted(key, seen), self._programmed(key, seen)
-            if told.get("Accepted") != accepted:
-                yield f"{key} is told {told.get('Accepted')}, it should be {accepted}"
-            if programmed is not ANY and told.get("Programmed") != programmed:
-                yield f"{key} is told {told.get('Programmed')}, it should be {programmed}"
+            if conditions.get("Accepted") != accepted:
+                yield f"{key} has Accepted={conditions.get('Accepted')}, expected {accepted}"
+            if programmed is not ANY and conditions.get("Programmed") != programmed:
+                yield f"{key} has Programmed={conditions.get('Programmed')}, expected {programmed}"
 
     def _diff_zones(self, seen: ObservedState) -> Iterator[str]:
         waiting = {key.zone for key in seen.items}
-        wanted = {zone for zone, deleting in self.zones.items() if not deleting or zone in waiting}
-        if wanted != seen.zones.keys():
-            yield f"the zones are {sorted(seen.zones)}, they should be {sorted(wanted)}"
-        for zone in wanted & seen.zones.keys():
-            told = seen.zones[zone]
+        expected = {zone for zone, deleting in self.zones.items() if not deleting or zone in waiting}
+        if expected != seen.zones.keys():
+            yield f"the zones are {sorted(seen.zones)}, they should be {sorted(expected)}"
+        for zone in expected & seen.zones.keys():
+            conditions = seen.zones[zone]
             if self.zones[zone]:
-                if told.get("Programmed") != ("False", "ProviderChangePending"):
-                    yield f"zone {zone}, which waits for its records, is told {told}"
-            elif told.get("Accepted") != self.zone_condition(zone):
-                yield f"zone {zone} is told {told}, it should be {self.zone_condition(zone)}"
-            elif self.is_open(zone) and told.get("Programmed") != SERVED:
-                yield f"zone {zone} is told {told}, it should be {SERVED}"
+                if conditions.get("Programmed") != ("False", "ProviderChangePending"):
+                    yield f"terminating zone {zone} has {conditions}, expected ProviderChangePending"
+            elif conditions.get("Accepted") != self.zone_condition(zone):
+                yield f"zone {zone} has {conditions}, expected {self.zone_condition(zone)}"
+            elif self.is_open(zone) and conditions.get("Programmed") != SERVED:
+                yield f"zone {zone} has {conditions}, expected {SERVED}"
 
     def _diff_item(self, key: Key, item: ObservedItem, seen: ObservedState) -> Iterator[str]:
         state = self.claims.get(key)
         if state is None or state.deleting or item.deleting:
-            yield f"{key} is still in the ledger"
+            yield f"{key} is still in the ZoneUnit"
             return
         if key not in self.owned and not self._may_have_come(key):
-            yield f"{key} has come into the ledger, which nothing let it into"
+            yield f"{key} is in the ZoneUnit but was never allowed"
         if self.is_open(key.zone) and self.is_granted(key):
             if (item.value, item.generation, item.allowed) != (state.value, state.generation, True):
-                yield f"{key} is {item} in the ledger, it should be {state}"
+                yield f"{key} is {item} in the ZoneUnit, expected {state}"
         elif item.value not in self.possible_values(key):
-            yield f"{key} is {item} in the ledger, it should be one of {self.possible_values(key)}"
+            yield f"{key} is {item} in the ZoneUnit, expected one of {self.possible_values(key)}"
         if self.is_open(key.zone) and not self.is_granted(key) and item.allowed:
-            yield f"{key} is not marked as shut out"
+            yield f"{key} is not marked as disallowed"
         for other in seen.items:
             if other != key and other.conflicts_with(key):
-                yield f"{key} and {other} are both in the ledger"
+                yield f"{key} and {other} conflict but are both in the ZoneUnit"
 
     def possible_values(self, key: Key) -> set[int]:
         return self.claims[key].window | ({self.owned[key]} if key in self.owned else set())
 
     def _may_have_come(self, key: Key) -> bool:
-        let_in = self.been_labelled and key.label in self.granted
-        return key.zone in self.opened and (key.namespace == HOMES[key.zone] or let_in)
+        allowed = self.been_labelled and key.label in self.granted
+        return key.zone in self.opened and (key.namespace == HOMES[key.zone] or allowed)
 
     def _successors(self) -> list[Key]:
-        """The owners after a manager's look at all claims: those who are, and of the others whoever was there first.
+        """Return the expected owners: existing owners first, then the oldest non-conflicting RecordSets.
 
-        Who is leaving is in the way at the first look and gone at the second one.
+        A terminating owner blocks others in the first reconcile and is gone in the second.
         """
-        leaving = {key for key in self.owned if self.claims[key].deleting}
+        terminating = {key for key in self.owned if self.claims[key].deleting}
         owners = self._joined(list(self.owned))
-        return self._joined([key for key in owners if key not in leaving])
+        return self._joined([key for key in owners if key not in terminating])
 
     def _joined(self, owners: list[Key]) -> list[Key]:
         newcomers = sorted(
@@ -220,7 +219,7 @@ class Model:
         if key.zone not in seen.zones:
             return "Unknown", "ZoneNotResolved"
         fresh = item is not None and item.generation == self.claims[key].generation
-        told_by_provider = GOOD if fresh else ("Unknown", "Reconciling")
+        provider_status = GOOD if fresh else ("Unknown", "Reconciling")
         if self.zones.get(key.zone):
             return GOOD if fresh else ("False", "ZoneNotAccepted")
         status, reason = self.zone_condition(key.zone)
@@ -230,8 +229,8 @@ class Model:
             return "False", "NotAllowedByZone"
         if item is None:
             rivals = [other for other in seen.items if other.conflicts_with(key)]
-            return ("False", "RecordSetConflict") if rivals else ("False", "nothing, since nobody is in its way")
-        return told_by_provider
+            return ("False", "RecordSetConflict") if rivals else ("False", "<no conflict: should own the name>")
+        return provider_status
 
     def _programmed(self, key: Key, seen: ObservedState) -> Status | None:
         item = seen.items.get(key)
@@ -242,4 +241,4 @@ class Model:
         return ("Unknown", "Reconciling") if item.generation != self.claims[key].generation else ANY
 
 
-ANY: Status = ("", "whatever was so when the ledger was frozen")
+ANY: Status = ("", "<any reason>")

@@ -1,4 +1,4 @@
-"""Reads what became of the model's claims, from the API and over DNS."""
+"""Read the state to compare with the model, from the API and over DNS."""
 
 from __future__ import annotations
 
@@ -31,7 +31,6 @@ def domain_of(zone: str) -> str:
 
 
 def claim_of(key: Key, value: int) -> Claim:
-    """The claim of a key with that value."""
     match key.type:
         case "A":
             return claim(key.label, "A", f"192.0.{value // 256}.{value % 256}")
@@ -41,14 +40,13 @@ def claim_of(key: Key, value: int) -> Claim:
 
 
 async def observe(world: InProcessProduct) -> ObservedState:
-    """Read the API."""
     zones = {obj["metadata"]["name"]: _conditions(obj) for obj in (await world.client.list(ZONES)).items}
     claims = {_key(obj["metadata"]): _conditions(obj) for obj in (await world.client.list(RECORD_SETS)).items}
     items: dict[Key, ObservedItem] = {}
     for unit in (await world.client.list(ZONE_UNITS)).items:
         for each in unit["spec"].get("recordSets", ()):
             key = KEYS[each["recordSetNamespace"], each["recordSetName"]]
-            assert key not in items, f"{key} stands in the ledger twice"
+            assert key not in items, f"{key} appears twice in the ZoneUnit"
             items[key] = ObservedItem(
                 _value(each),
                 each["observedGeneration"],
@@ -59,7 +57,7 @@ async def observe(world: InProcessProduct) -> ObservedState:
 
 
 async def wrong_answers(world: InProcessProduct, model: Model, seen: ObservedState) -> list[str]:
-    """Ask for everything that open zones may have, and tell the answers that should be others."""
+    """Query every name and type in the accepted zones and describe the incorrect answers."""
     return [
         wrong
         for zone in HOMES
@@ -91,7 +89,7 @@ def _answering(zone: str, label: str, kind: str) -> set[tuple[str, str, str]]:
 
 
 def _possible(model: Model, seen: ObservedState, owner: Key) -> Iterator[set[Record]]:
-    """The answers that an owner may have: while it is shut out, what was served before stays, be it nothing."""
+    """Yield the valid answers. A disallowed RecordSet keeps its last served value, if it had one."""
     if model.is_granted(owner):
         values = {seen.items[owner].value}
     else:

@@ -1,7 +1,5 @@
-"""Reasons that neither core nor the hosted provider gives by itself: why, and the steps by which another provider gives them.
-
-The test plays that provider, as any controller would: it writes the status of its ZoneClass, and results into the ledger, which core
-has to put onto the claims as they are.
+"""Condition reasons that only other providers set. A fake provider reports each one, and core must copy it
+unchanged.
 """
 
 from __future__ import annotations
@@ -10,14 +8,14 @@ from tests.product.contract.fake_provider import FakeProvider
 from tests.product.contract.reason_case import WWW, Combination, ReasonCase
 from tests.product.harness import Harness
 
-_POLICY = "no policy stands above the classes of hosted zones"
-_IDENTITY = "hosted zones are made without an account, so there is no identity to wait for or to be refused"
-_ADOPTION = "hosted zones and records are made, never adopted"
-_EXTERNAL = "a hosted zone is no resource of somebody else's that could be missing or be another one"
-_ACCESS = "the embedded API lets the manager write every HostedZone; in a cluster without the role it is given"
-_CONTROLLER = "the hosted controllers decide from caches; whatever fails is tried again before anything is told"
-_CERTAIN = "the hosted provider asks its own API, so that it knows what is served and says False"
-_ZONES_ONLY = "core has judged the Zone by it already, and its RecordSets get ZoneNotAccepted"
+_POLICY = "no policy restricts hosted ZoneClasses"
+_IDENTITY = "hosted zones have no identity"
+_ADOPTION = "the hosted provider does not support adoption"
+_EXTERNAL = "hosted zones have no external resource"
+_ACCESS = "the embedded API server has no RBAC"
+_CONTROLLER = "the hosted controllers read from caches and retry failures before reporting"
+_CERTAIN = "the hosted provider always knows what is served, so it reports False"
+_ZONES_ONLY = "core reports this on the Zone, and its RecordSets get ZoneNotAccepted"
 
 PROVIDER_ONLY_REASONS: dict[Combination, str] = {
     ("ZoneClass", "Accepted", "False", "DeniedByPolicy"): _POLICY,
@@ -46,7 +44,7 @@ PROVIDER_ONLY_REASONS: dict[Combination, str] = {
     ("RecordSet", "Programmed", "Unknown", "ProviderUnavailable"): _CERTAIN,
     ("RecordSet", "Programmed", "Unknown", "ReconcileError"): _CERTAIN,
 }
-"""What a row by core or the hosted provider is missing for, and why there can be none."""
+"""Conditions that core and the hosted provider cannot produce, with an explanation for each."""
 
 
 def _reported_case(combination: Combination) -> ReasonCase:
@@ -60,9 +58,9 @@ def _reported_case(combination: Combination) -> ReasonCase:
             await other.set_class_status(status, reason)
             return
         await other.set_up(WWW)
-        told = [("Accepted", "True", "Accepted"), ("Programmed", "True", "Programmed")]
-        own = [(condition, status, reason) if each[0] == condition else each for each in told]
-        await other.write_status(zone=own if kind == "Zone" else told, records=own if kind == "RecordSet" else told)
+        healthy = [("Accepted", "True", "Accepted"), ("Programmed", "True", "Programmed")]
+        own = [(condition, status, reason) if each[0] == condition else each for each in healthy]
+        await other.write_status(zone=own if kind == "Zone" else healthy, records=own if kind == "RecordSet" else healthy)
 
     return ReasonCase(by_another_provider, (combination,))
 

@@ -1,4 +1,4 @@
-"""Rows of the table of condition reasons: the steps that lead to a condition, and the condition."""
+"""Test cases for condition reasons."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ Steps = Callable[[Harness], Awaitable[None]]
 
 @dataclass(frozen=True, slots=True)
 class ReasonCase:
-    """Steps in a fresh namespace, and the conditions that they lead to, by kind of the object that has them."""
+    """Steps to run in a new namespace, and the conditions that they must produce."""
 
     steps: Steps
     expected: tuple[Combination, ...]
     names: Mapping[str, str] = field(default_factory=dict)
-    """Names of objects that are not called as usual, by kind."""
+    """Overrides for the default object names, by kind."""
     namespace: str = ""
-    """Where the objects stand, when not in the fresh namespace."""
+    """Namespace of the objects, if it differs from the test's namespace."""
     undo: Steps | None = None
-    """What puts right again what the steps have changed for all."""
+    """Steps that restore shared state afterwards."""
 
     async def run(self, stage: Harness) -> None:
-        """Take the steps and wait for all conditions."""
-        place = replace(stage, namespace=self.namespace or stage.namespace)
+        """Run the steps and wait for the expected conditions."""
+        target = replace(stage, namespace=self.namespace or stage.namespace)
         try:
             await self.steps(stage)
             for kind, condition, status, reason in self.expected:
                 ref, usual = OBJECTS[kind]
-                await place.until_condition(ref, self.names.get(kind, usual), condition, status, reason)
+                await target.until_condition(ref, self.names.get(kind, usual), condition, status, reason)
         finally:
             if self.undo is not None:
                 await self.undo(stage)
@@ -46,7 +46,7 @@ class ReasonCase:
 def reason_case(
     steps: Steps, *expected: str, namespace: str = "", undo: Steps | None = None, **names: str
 ) -> ReasonCase:
-    """A row; each of `expected` is `Kind Type=Status Reason`, `names` name objects that are not called as usual."""
+    """Build a case from `Kind Type=Status Reason` strings. `names` overrides object names by kind."""
     return ReasonCase(steps, tuple(map(_parse, expected)), names, namespace, undo)
 
 

@@ -1,4 +1,4 @@
-"""What goes wrong around claims: made again by force, written past what a ledger takes, or deleted in a moment that suits nobody."""
+"""Forced re-creation, invalid payloads and badly timed deletions."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tests.product.contract.zone_units import item, zone_unit_manifest
 from tests.product.harness import Harness, Object, condition
 
 GOOD = [("Accepted", "True", "Accepted"), ("Programmed", "True", "Programmed")]
-AGAIN = replace(WWW, values=("192.0.2.99",))
+RECREATED = replace(WWW, values=("192.0.2.99",))
 
 
 @pytest.fixture
@@ -40,23 +40,23 @@ async def world(tmp_path: Path) -> AsyncIterator[InProcessProduct]:
     await world.stop()
 
 
-async def stage_in(world: InProcessProduct, **labels: str) -> Harness:
+async def harness_for(world: InProcessProduct, **labels: str) -> Harness:
     name = f"adverse-{secrets.token_hex(4)}"
     metadata = {"name": name, "labels": labels}
     await world.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
     return Harness(world.client, world.target, name, f"{name}.test")
 
 
-async def make_again_by_force(stage: Harness, other: FakeProvider) -> None:
-    """As `kubectl replace --force` does it, with the finalizer taken off by hand."""
+async def force_recreate(stage: Harness, other: FakeProvider) -> None:
+    """Delete the RecordSet, remove its finalizer manually and create it again."""
     await stage.delete(RECORD_SETS, WWW.name)
     await stage.client.patch_merge(
         RECORD_SETS, {"metadata": {"finalizers": None}}, name=WWW.name, namespace=stage.namespace
     )
-    await other.apply_record_set(AGAIN)
+    await other.apply_record_set(RECREATED)
 
 
-def says(kind: str, status: str) -> Any:
+def has_condition(kind: str, status: str) -> Any:
     def holds(obj: Object | None) -> bool:
         found = condition(obj, kind) if obj is not None else None
         return found is not None and found["status"] == status
@@ -65,31 +65,31 @@ def says(kind: str, status: str) -> Any:
 
 
 @pytest.mark.parametrize("restarted", [False, True])
-async def test_a_claim_that_was_made_again_is_programmed_when_the_provider_says_so_of_it(
+async def test_recreated_record_set_waits_for_new_provider_status(
     world: InProcessProduct, restarted: bool
 ) -> None:
-    stage = await stage_in(world)
+    stage = await harness_for(world)
     other = FakeProvider(stage)
     await other.set_up(WWW)
     await other.write_status(GOOD, GOOD)
     await stage.until_programmed(RECORD_SETS, WWW.name)
     if restarted:
         await world.kill_manager()
-    await make_again_by_force(stage, other)
+    await force_recreate(stage, other)
     await world.start_manager()
-    await stage.until(RECORD_SETS, WWW.name, says("Programmed", "Unknown"))
+    await stage.until(RECORD_SETS, WWW.name, has_condition("Programmed", "Unknown"))
     unit = await stage.find(ZONE_UNITS, ZONE)
     assert unit is not None
     assert unit["spec"]["recordSets"][0]["a"] == {"addresses": ["192.0.2.99"]}
     await world.kill_manager()
     await world.start_manager()
-    assert says("Programmed", "Unknown")(await stage.find(RECORD_SETS, WWW.name))
+    assert has_condition("Programmed", "Unknown")(await stage.find(RECORD_SETS, WWW.name))
     await other.write_status(GOOD, GOOD)
     await stage.until_programmed(RECORD_SETS, WWW.name)
 
 
-async def test_the_ledger_of_another_domain_outlives_a_zone_that_was_mistyped(world: InProcessProduct) -> None:
-    stage = await stage_in(world)
+async def test_deleting_zone_keeps_zone_unit_of_a_different_domain(world: InProcessProduct) -> None:
+    stage = await harness_for(world)
     unit = zone_unit_manifest(stage.namespace, item(stage.namespace, "lost"), domain="elsewhere.test")
     await world.client.create(ZONE_UNITS, {**unit, "metadata": {"name": ZONE, "namespace": stage.namespace}})
     await stage.apply(zone_class())
@@ -105,8 +105,8 @@ async def test_the_ledger_of_another_domain_outlives_a_zone_that_was_mistyped(wo
     await stage.until_programmed(ZONES, ZONE)
 
 
-async def test_a_claim_that_comes_while_a_zone_is_cleaned_up_is_told(world: InProcessProduct) -> None:
-    stage = await stage_in(world)
+async def test_record_set_is_rejected_while_zone_is_terminating(world: InProcessProduct) -> None:
+    stage = await harness_for(world)
     other = FakeProvider(stage)
     await other.set_up()
     held = {"metadata": {"finalizers": [CORE_FINALIZER, PROVIDER_FINALIZER]}}
@@ -121,8 +121,8 @@ async def test_a_claim_that_comes_while_a_zone_is_cleaned_up_is_told(world: InPr
     await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
 
 
-async def test_claims_that_only_their_provider_takes_hold_up_no_others(world: InProcessProduct) -> None:
-    stage = await stage_in(world)
+async def test_record_sets_invalid_for_zone_unit_do_not_block_others(world: InProcessProduct) -> None:
+    stage = await harness_for(world)
     other = FakeProvider(stage)
     toggles = [{"name": f"require-{kind}", "when": "true"} for kind in ("a-addresses", "txt-values")]
     await other.install(version(recordSet={"supportedTypes": ["A", "TXT"], "disableValidations": toggles}))
@@ -148,13 +148,13 @@ async def test_claims_that_only_their_provider_takes_hold_up_no_others(world: In
         await stage.until_condition(RECORD_SETS, f"bad-{number}-a", "Accepted", "False", "InvalidProviderPayload")
     for name in await stage.names(RECORD_SETS):
         await stage.delete(RECORD_SETS, name)
-    await other.write_status(GOOD)  # nothing of records any more
+    await other.write_status(GOOD)  # Report no record conditions.
     await stage.until_deleted(RECORD_SETS, "bad-0-a")
 
 
-async def test_a_class_that_changes_its_mind_is_heard_without_anything_else_changing(world: InProcessProduct) -> None:
-    """The Zone's own provider does not run, so that nobody but the class's event tells of it."""
-    stage = await stage_in(world)
+async def test_zone_class_status_change_triggers_zone_reconcile(world: InProcessProduct) -> None:
+    """No provider controller runs, so the ZoneClass event is the only trigger."""
+    stage = await harness_for(world)
     other = FakeProvider(stage)
     await other.set_up(WWW)
     await other.set_class_status("False", "DeniedByPolicy")
@@ -165,8 +165,8 @@ async def test_a_class_that_changes_its_mind_is_heard_without_anything_else_chan
     await stage.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
 
 
-async def test_a_ledger_is_not_made_one_of_something_else_by_hand(world: InProcessProduct) -> None:
-    stage = await stage_in(world)
+async def test_zone_unit_domain_and_class_are_immutable(world: InProcessProduct) -> None:
+    stage = await harness_for(world)
     await stage.set_up(WWW)
     elsewhere = {"namespace": stage.namespace, "name": "elsewhere"}
     for spec in ({"zone": {"domainName": "elsewhere.test"}}, {"zone": {"zoneClassRef": elsewhere}}):
@@ -175,8 +175,8 @@ async def test_a_ledger_is_not_made_one_of_something_else_by_hand(world: InProce
     assert await asyncio.to_thread(stage.answer, "www", "A") == WWW.records(stage.domain)
 
 
-async def test_a_reason_that_the_provider_gave_up_keeps_no_status_from_being_written(world: InProcessProduct) -> None:
-    stage = await stage_in(world)
+async def test_undeclared_provider_reason_is_reported_as_reconcile_error(world: InProcessProduct) -> None:
+    stage = await harness_for(world)
     other = FakeProvider(stage)
     own = {"conditionType": "Programmed", "status": "False", "reason": "QuotaIsUsedUp", "description": "No more."}
     types = ["A", "TXT"]

@@ -1,6 +1,5 @@
-"""A Provider, a class, a zone and records in every order: what needs the Provider is refused until it is there, nothing else is.
-
-A client that applies again what was refused, as GitOps does, ends with the same ledger whatever the order was.
+"""Apply a Provider, ZoneClass, Zone and RecordSets in every order, retrying those rejected before the Provider
+exists.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ ORDERS = list(permutations(KINDS))
 
 @pytest.fixture(scope="module")
 def outcomes(product: Product) -> dict[tuple[str, ...], str]:
-    """What went wrong with each order; several are under way at a time."""
+    """Run all orders concurrently and return the error message, if any, for each."""
 
     async def run_all() -> list[str]:
         async with connect(product.kubeconfig) as client:
@@ -39,7 +38,7 @@ def outcomes(product: Product) -> dict[tuple[str, ...], str]:
 
 
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
-def test_every_order_ends_in_the_same_ledger(outcomes: dict[tuple[str, ...], str], order: tuple[str, ...]) -> None:
+def test_every_apply_order_produces_the_same_zone_unit(outcomes: dict[tuple[str, ...], str], order: tuple[str, ...]) -> None:
     assert outcomes[order] == ""
 
 
@@ -59,7 +58,7 @@ async def _apply_in(product: Product, client: Client, order: tuple[str, ...]) ->
         for each in (WWW, TEXT):
             await other.apply_record_set(each)
 
-    acts: dict[str, Callable[[], Awaitable[None]]] = {
+    actions: dict[str, Callable[[], Awaitable[None]]] = {
         "Provider": other.install,
         "ZoneClass": other.apply_class,
         "Zone": other.apply_zone,
@@ -68,9 +67,9 @@ async def _apply_in(product: Product, client: Client, order: tuple[str, ...]) ->
     provider_at = order.index("Provider")
     for kind in order[:provider_at]:
         with pytest.raises(Invalid, match="InvalidProvider"):
-            await acts[kind]()
+            await actions[kind]()
     for kind in (*order[provider_at:], *order[:provider_at]):
-        await acts[kind]()
+        await actions[kind]()
     await other.set_class_status()
     unit = await stage.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
     items = unit["spec"]["recordSets"]

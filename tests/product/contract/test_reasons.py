@@ -25,9 +25,9 @@ ALL: set[Combination] = {
     for (condition, status), reasons in table.items()
     for reason in reasons
 }
-TOGETHER = 6
-TOGETHER_ROWS = [*ADMISSION_BYPASS_CASES, *CORE_CASES, *PROVIDER_CASES]
-EVERY_ROW = [*TOGETHER_ROWS, *DISRUPTIVE_CASES]
+CONCURRENCY = 6
+CONCURRENT_CASES = [*ADMISSION_BYPASS_CASES, *CORE_CASES, *PROVIDER_CASES]
+ALL_CASES = [*CONCURRENT_CASES, *DISRUPTIVE_CASES]
 
 
 def _name(row: ReasonCase) -> str:
@@ -37,34 +37,34 @@ def _name(row: ReasonCase) -> str:
 
 @pytest.fixture(scope="module")
 def outcomes(product: Product) -> dict[int, str]:
-    """What went wrong with each row: several are under way at a time, those that change the product for all alone at the end."""
+    """Return tracebacks by case index. Disruptive cases run last, one at a time."""
     return asyncio.run(_run_all(product))
 
 
 async def _run_all(product: Product) -> dict[int, str]:
     found: dict[int, str] = {}
-    gate = asyncio.Semaphore(TOGETHER)
+    gate = asyncio.Semaphore(CONCURRENCY)
 
     async def run(client: Client, number: int) -> None:
         async with gate:
             try:
-                await EVERY_ROW[number].run(await new_harness(product, client))
-            except Exception:  # noqa: BLE001 - it is the row's own test that fails
+                await ALL_CASES[number].run(await new_harness(product, client))
+            except Exception:    # noqa: BLE001 - reported by the test for this case
                 found[number] = traceback.format_exc()
 
     async with connect(product.kubeconfig) as client:
-        await asyncio.gather(*(run(client, number) for number in range(len(TOGETHER_ROWS))))
-        for number in range(len(TOGETHER_ROWS), len(EVERY_ROW)):
+        await asyncio.gather(*(run(client, number) for number in range(len(CONCURRENT_CASES))))
+        for number in range(len(CONCURRENT_CASES), len(ALL_CASES)):
             await run(client, number)
     return found
 
 
-@pytest.mark.parametrize("number", range(len(EVERY_ROW)), ids=[_name(each) for each in EVERY_ROW])
-def test_steps_lead_to_their_conditions(outcomes: dict[int, str], number: int) -> None:
+@pytest.mark.parametrize("number", range(len(ALL_CASES)), ids=[_name(each) for each in ALL_CASES])
+def test_case_produces_expected_conditions(outcomes: dict[int, str], number: int) -> None:
     assert number not in outcomes, outcomes[number]
 
 
-def test_core_and_the_hosted_provider_give_every_reason_that_only_others_do_not() -> None:
+def test_cases_cover_every_condition_reason() -> None:
     given = {each for row in (*ADMISSION_BYPASS_CASES, *CORE_CASES, *DISRUPTIVE_CASES) for each in row.expected}
     assert given <= ALL
     assert given.isdisjoint(PROVIDER_ONLY_REASONS)

@@ -1,4 +1,4 @@
-"""Large zones: their ledger and their snapshot stand in several objects, and a change in them writes no more than it has to."""
+"""Large zones span several ZoneUnit parts and HostedZone pages, and an edit rewrites only the affected ones."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ WRITERS = 16
 LIMIT_S = 600.0
 SETTLED_S = 5.0
 QUIET_S = effort(20, full=60)
-SLACK = 60  # leases and events that are written while the watches begin and after they end
+SLACK = 60  # Lease and Event writes that fall outside the watch period.
 MEMORY_LIMIT_MB = 1500
 COUNT = effort(1_200, full=5_300)
 TXT_REPEATS = effort(660, full=60)  # Longer values make the smaller zone span several parts and pages too.
@@ -56,7 +56,7 @@ def _claim(number: int) -> Claim:
 @pytest.mark.parametrize(
     ("count", "parts", "pages"), [(COUNT, 4, 2), pytest.param(20_000, 14, 4, marks=pytest.mark.endurance)]
 )
-async def test_a_large_zone_is_programmed_and_a_change_writes_little(
+async def test_large_zone_is_programmed_and_edits_write_few_objects(
     fragile: Product, count: int, parts: int, pages: int
 ) -> None:
     async with connect(fragile.kubeconfig) as client:
@@ -71,14 +71,14 @@ async def test_a_large_zone_is_programmed_and_a_change_writes_little(
         assert len(await stage.names(HOSTED_ZONES)) > pages
         stage.assert_answered(every[:: count // 50])
 
-        await _until_settled(client)
+        await _until_idle(client)
         for number in (0, count // 2, count - 1):
-            await _hold_a_change(stage, _edited(every[number]))
-        await _hold_the_quiet(client)
+            await _assert_minimal_writes(stage, _edited(every[number]))
+        await _assert_idle(client)
 
 
 async def _publish(stage: Harness, every: list[Claim]) -> None:
-    """Make a zone of many claims, by several writers at a time."""
+    """Create a zone and its RecordSets with concurrent writers."""
     await stage.apply(zone_class())
     await stage.apply(zone(stage.domain))
     remaining = iter(every)
@@ -96,25 +96,25 @@ async def _publish(stage: Harness, every: list[Claim]) -> None:
     await stage.until_all_programmed(ZONES, [ZONE])
 
 
-async def _hold_a_change(stage: Harness, edited: Claim) -> None:
-    """Publish an edit and hold what was written for it: its claim, the part that holds it, the manifest and one page."""
+async def _assert_minimal_writes(stage: Harness, edited: Claim) -> None:
+    """Assert that an edit writes only its RecordSet, one ZoneUnit part, the manifest and one page."""
     before = await _versions(stage.client)
     await stage.publish(edited)
     stage.assert_answered([edited])
-    await _until_settled(stage.client)
+    await _until_idle(stage.client)
     after = await _versions(stage.client)
     written = {each for each in before.keys() | after.keys() if before.get(each) != after.get(each)}
     kinds = Counter(kind for kind, _ in written)
     snapshot = ("HostedZone", ObjectKey(stage.namespace, ZONE))
     assert written >= {("RecordSet", ObjectKey(stage.namespace, edited.name)), snapshot}
     assert kinds == {"RecordSet": 1, "ZoneUnit": 1, "HostedZone": 3}, written
-    came, went = after.keys() - before.keys(), before.keys() - after.keys()
-    assert [kind for kind, _ in came | went] == ["HostedZone"] * 2, "one page took the place of another"
-    assert (len(came), len(went)) == (1, 1)
+    created, deleted = after.keys() - before.keys(), before.keys() - after.keys()
+    assert [kind for kind, _ in created | deleted] == ["HostedZone"] * 2, "exactly one page must be replaced"
+    assert (len(created), len(deleted)) == (1, 1)
 
 
-async def _hold_the_quiet(client: Client) -> None:
-    """Count the writes of a while by the API's own counter, its version: leases and late events account for all of them."""
+async def _assert_idle(client: Client) -> None:
+    """Assert that Leases and Events account for every resourceVersion increment."""
     others = [LEASES, EVENTS]
     begin = await _version(client)
     everything = await checkpoint(client, [*await _all_but_events(client), *others])
@@ -127,11 +127,11 @@ async def _hold_the_quiet(client: Client) -> None:
 
 
 async def _version(client: Client) -> int:
-    """The API's version, which each write of any resource moves by one."""
+    """Return the global resourceVersion, which every write increments."""
     return int((await client.list(ZONES)).resource_version)
 
 
-async def _until_settled(client: Client) -> None:
+async def _until_idle(client: Client) -> None:
     """Wait until nothing is written for some seconds."""
     async with asyncio.timeout(LIMIT_S):
         while await writes_since(client, await checkpoint(client, ALL_RESOURCES), SETTLED_S):
@@ -139,7 +139,6 @@ async def _until_settled(client: Client) -> None:
 
 
 async def _versions(client: Client) -> Versions:
-    """The version of every object."""
     found: Versions = {}
     for ref in await _all_but_events(client):
         for obj in (await client.list(ref)).items:
@@ -148,7 +147,7 @@ async def _versions(client: Client) -> Versions:
 
 
 async def _all_but_events(client: Client) -> list[ResourceRef]:
-    """Events of thousands of claims come out at a bounded rate, long after all is as it should be."""
+    """Exclude Events, which are rate limited and continue long after convergence."""
     return [ref for ref in await watchable_resources(client) if ref.kind != EVENTS.kind]
 
 

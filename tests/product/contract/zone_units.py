@@ -1,4 +1,4 @@
-"""Ledgers as somebody applies them from a backup, ahead of their claims; they are written for the hosted provider."""
+"""ZoneUnit manifests for the hosted provider, as restored from a backup."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.product.harness import Object
 
 
 def zone_unit_manifest(namespace: str, *items: Object, domain: str, parts: Iterable[int] = ()) -> Object:
-    """Part 0 of the ledger of the Zone of that namespace."""
+    """Return part 0 of the ZoneUnit for the namespace's Zone."""
     zone = {
         "ref": {"namespace": namespace, "name": ZONE},
         "observedGeneration": 1,
@@ -22,7 +22,7 @@ def zone_unit_manifest(namespace: str, *items: Object, domain: str, parts: Itera
 
 
 def item(namespace: str, name: str) -> Object:
-    """An item with the records of WWW, for the RecordSet of that namespace and name."""
+    """Return a ZoneUnit item for the named RecordSet, with the data of WWW."""
     return {
         "recordSetNamespace": namespace,
         "recordSetName": name,

@@ -1,4 +1,4 @@
-"""A zone's owner and a tenant beside it, each in a namespace of their own."""
+"""Fixtures for a zone owner and a tenant in separate namespaces."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from tests.product.product import Product
 
 @pytest.fixture
 async def tenant(product: Product, client: Client, stage: Harness) -> Harness:
-    """The other namespace; its domain is that of the owner's zone."""
+    """Return a harness for a second namespace with the owner's domain."""
     return replace(await new_harness(product, client), domain=stage.domain)
 
 
 def zone_with_grant(domain: str, selector: Object, records: Iterable[tuple[str, str]]) -> Object:
-    """The owner's Zone with one grant; `records` are patterns with a type."""
+    """Return a Zone with one grant. `records` contains (name pattern, type) pairs."""
     found = zone(domain)
     listed = [{"name": {"pattern": pattern}, "types": [kind]} for pattern, kind in records]
     found["spec"]["allowedRecordSets"] = [{"namespaces": {"selector": selector}, "records": listed}]
@@ -31,7 +31,7 @@ def zone_with_grant(domain: str, selector: Object, records: Iterable[tuple[str, 
 
 
 def tenant_record_set(owner: Harness, each: Claim) -> Object:
-    """A claim of somebody else to a record in the owner's zone."""
+    """Return a RecordSet that references the Zone in the owner's namespace."""
     found = each.manifest()
     found["spec"]["zoneRef"]["namespace"] = owner.namespace
     return found

@@ -1,4 +1,4 @@
-"""Names that a tenant was not granted stay with their owner, whatever the tenant applies."""
+"""A tenant cannot take names that it was not granted."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NOT_GRANTED = [
 ] + [claim("a.app", "TXT", "t"), claim("api-1", "MX", "10 mail.example"), claim("b.app", "AAAA", "2001:db8::1")]
 
 
-async def test_a_tenant_gets_what_was_granted_and_nothing_beside_it(stage: Harness, tenant: Harness) -> None:
+async def test_tenant_can_publish_only_granted_names_and_types(stage: Harness, tenant: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(zone_with_grant(stage.domain, {"matchLabels": {"tenant": "a"}}, GRANTS))
     await label(tenant, tenant="a")
@@ -42,10 +42,10 @@ async def test_a_tenant_gets_what_was_granted_and_nothing_beside_it(stage: Harne
             assert not reply.answer, each
 
 
-async def test_a_namespace_that_is_labelled_as_it_is_created_gets_no_more_than_its_labels_say(
+async def test_new_namespace_cannot_bypass_negative_label_selector(
     stage: Harness, tenant: Harness
 ) -> None:
-    """Records may be seen before their namespace is, and a grant may ask for labels that are not there."""
+    """A RecordSet may be cached before its Namespace, which must not then be treated as unlabelled."""
     await stage.apply(zone_class())
     selector = {"matchExpressions": [{"key": "untrusted", "operator": "DoesNotExist"}]}
     await stage.apply(zone_with_grant(stage.domain, selector, [(".*", "A")]))
@@ -68,7 +68,7 @@ async def test_a_namespace_that_is_labelled_as_it_is_created_gets_no_more_than_i
     assert unit["spec"].get("recordSets", []) == []
 
 
-async def test_a_record_cannot_be_made_older_than_its_owner(stage: Harness, tenant: Harness) -> None:
+async def test_forged_creation_timestamp_does_not_win_conflict(stage: Harness, tenant: Harness) -> None:
     await stage.set_up(WWW)
     await stage.apply(zone_with_grant(stage.domain, {"matchLabels": {"tenant": "a"}}, [("www", "A")]))
     await label(tenant, tenant="a")
@@ -83,7 +83,7 @@ async def test_a_record_cannot_be_made_older_than_its_owner(stage: Harness, tena
 
 
 @pytest.mark.parametrize("name", ["zone", "zone.part-1", "other"])
-async def test_a_ledger_in_the_tenants_namespace_is_no_ledger_of_the_zone(
+async def test_zone_unit_cannot_reference_zone_in_another_namespace(
     stage: Harness, tenant: Harness, name: str
 ) -> None:
     await stage.set_up(WWW)
@@ -97,14 +97,14 @@ async def test_a_ledger_in_the_tenants_namespace_is_no_ledger_of_the_zone(
         "spec": {**unit["spec"], "part": part},
     }
 
-    with pytest.raises(Invalid) as refusal:
+    with pytest.raises(Invalid) as caught:
         await tenant.client.create(ZONE_UNITS, forged)
 
-    assert "metadata.namespace" in {cause.field for cause in refusal.value.causes}
+    assert "metadata.namespace" in {cause.field for cause in caught.value.causes}
     stage.assert_answered([WWW])
 
 
-async def test_a_second_zone_for_the_same_domain_takes_nothing_over(stage: Harness, tenant: Harness) -> None:
+async def test_second_zone_cannot_take_over_domain(stage: Harness, tenant: Harness) -> None:
     opened = zone_class()
     opened["spec"]["allowedZones"] = {"namespaces": {"from": "All"}}
     await stage.apply(opened)
@@ -120,7 +120,7 @@ async def test_a_second_zone_for_the_same_domain_takes_nothing_over(stage: Harne
     stage.assert_answered([WWW])
 
 
-async def test_a_reference_without_a_namespace_stays_in_the_tenants_own(stage: Harness, tenant: Harness) -> None:
+async def test_zone_ref_defaults_to_the_record_set_namespace(stage: Harness, tenant: Harness) -> None:
     await stage.set_up(WWW)
     await stage.apply(zone_with_grant(stage.domain, {"matchLabels": {"tenant": "a"}}, [(".*", "A")]))
     await label(tenant, tenant="a")

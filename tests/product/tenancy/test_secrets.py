@@ -1,4 +1,4 @@
-"""What a Zone grants to whom is told to nobody who is refused: not by conditions, not by events, not by refusals."""
+"""Conditions, Events and admission errors do not reveal grants to other tenants."""
 
 from __future__ import annotations
 
@@ -23,35 +23,35 @@ SELECTOR = {
 }
 OWNERS = ("@", "*", "www", "api", "mail", "other")
 CLAIMS = [claim(owner, "A", "192.0.2.66") for owner in OWNERS] + [claim("www", "TXT", "t"), claim("api", "TXT", "t")]
-FITTING = {f"{SECRET}-label": f"{SECRET}-value", f"{SECRET}.example/key": f"{SECRET}-1"}
+MATCHING_LABELS = {f"{SECRET}-label": f"{SECRET}-value", f"{SECRET}.example/key": f"{SECRET}-1"}
 
 
-async def test_a_tenant_learns_nothing_of_selectors_and_patterns(stage: Harness, tenant: Harness) -> None:
+async def test_zone_selectors_and_patterns_are_not_disclosed(stage: Harness, tenant: Harness) -> None:
     await stage.apply(zone_class())
     await stage.apply(zone_with_grant(stage.domain, SELECTOR, PATTERNS))
     await stage.until_programmed(ZONES, ZONE)
-    heard = []
+    responses = []
 
-    for labels, is_judged in (
+    for labels, is_reconciled in (
         ({}, is_outside),
         ({f"{SECRET}-label": f"{SECRET}-value"}, is_outside),
-        (FITTING, is_inside),
+        (MATCHING_LABELS, is_inside),
     ):
-        await label(tenant, **{**dict.fromkeys(FITTING), **labels})
-        heard += [await said(tenant, tenant_record_set(stage, each)) for each in CLAIMS]
-        heard += await statuses(tenant, RECORD_SETS, {each.name for each in CLAIMS}, is_judged)
+        await label(tenant, **{**dict.fromkeys(MATCHING_LABELS), **labels})
+        responses += [await apply_response(tenant, tenant_record_set(stage, each)) for each in CLAIMS]
+        responses += await statuses(tenant, RECORD_SETS, {each.name for each in CLAIMS}, is_reconciled)
 
-    heard += [json.dumps(each) for each in (await tenant.client.list(EVENTS, namespace=tenant.namespace)).items]
-    messages = set(re.findall(r"RecordSet [a-z]+ is not allowed[^\"]*", " ".join(heard)))
+    responses += [json.dumps(each) for each in (await tenant.client.list(EVENTS, namespace=tenant.namespace)).items]
+    messages = set(re.findall(r"RecordSet [a-z]+ is not allowed[^\"]*", " ".join(responses)))
     assert messages == {
         OUTSIDE,
         "RecordSet name is not allowed by the referenced Zone.",
         "RecordSet type is not allowed for this RecordSet name by the referenced Zone.",
     }
-    assert not [each for each in heard if SECRET in each]
+    assert not [each for each in responses if SECRET in each]
 
 
-async def test_a_tenant_learns_nothing_of_the_selector_of_a_class(stage: Harness, tenant: Harness) -> None:
+async def test_zone_class_selector_is_not_disclosed(stage: Harness, tenant: Harness) -> None:
     closed = zone_class()
     closed["spec"]["allowedZones"] = {"namespaces": {"from": "Selector", "selector": SELECTOR}}
     await stage.apply(closed)
@@ -59,16 +59,16 @@ async def test_a_tenant_learns_nothing_of_the_selector_of_a_class(stage: Harness
     theirs = zone(tenant.domain)
     theirs["spec"]["zoneClassRef"]["namespace"] = stage.namespace
 
-    heard = [await said(tenant, theirs), await said(tenant, claim("www", "A", "192.0.2.1").manifest())]
+    responses = [await apply_response(tenant, theirs), await apply_response(tenant, claim("www", "A", "192.0.2.1").manifest())]
     await tenant.until_condition(ZONES, ZONE, "Accepted", "False", "NotAllowedByZoneClass")
-    heard += await statuses(tenant, ZONES, {ZONE}, is_refused)
-    heard += await statuses(tenant, RECORD_SETS, {"www-a"}, is_refused)
-    heard += [json.dumps(each) for each in (await tenant.client.list(EVENTS, namespace=tenant.namespace)).items]
+    responses += await statuses(tenant, ZONES, {ZONE}, is_rejected)
+    responses += await statuses(tenant, RECORD_SETS, {"www-a"}, is_rejected)
+    responses += [json.dumps(each) for each in (await tenant.client.list(EVENTS, namespace=tenant.namespace)).items]
 
-    assert not [each for each in heard if SECRET in each]
+    assert not [each for each in responses if SECRET in each]
 
 
-async def test_refusals_of_admission_tell_nothing_of_a_zone_that_is_not_the_tenants(
+async def test_admission_errors_do_not_disclose_grants(
     stage: Harness, tenant: Harness
 ) -> None:
     await stage.apply(zone_class())
@@ -78,14 +78,14 @@ async def test_refusals_of_admission_tell_nothing_of_a_zone_that_is_not_the_tena
     wrong["metadata"]["name"] = "wrong"
     wrong["spec"] |= {"ttl": 0, "options": {"x": 1}}
 
-    told = await said(tenant, wrong)
+    response = await apply_response(tenant, wrong)
 
-    assert "spec.ttl" in told
-    assert SECRET not in told
+    assert "spec.ttl" in response
+    assert SECRET not in response
 
 
-async def said(stage: Harness, manifest: Object) -> str:
-    """What the API answers, refused or not."""
+async def apply_response(stage: Harness, manifest: Object) -> str:
+    """Apply a manifest and return the response or error as text."""
     try:
         return json.dumps(await stage.apply(manifest))
     except KubeError as error:
@@ -93,22 +93,22 @@ async def said(stage: Harness, manifest: Object) -> str:
 
 
 async def statuses(
-    stage: Harness, ref: ResourceRef, names: Iterable[str], is_judged: Callable[[Object], bool]
+    stage: Harness, ref: ResourceRef, names: Iterable[str], is_reconciled: Callable[[Object], bool]
 ) -> list[str]:
-    """The objects as they are once all of them have been judged."""
-    return [json.dumps(await stage.until_exists(ref, name, is_judged)) for name in names]
+    """Wait for each object to be reconciled and return it as JSON."""
+    return [json.dumps(await stage.until_exists(ref, name, is_reconciled)) for name in names]
 
 
-def is_refused(obj: Object) -> bool:
+def is_rejected(obj: Object) -> bool:
     generation = obj["metadata"]["generation"]
     conditions = obj.get("status", {}).get("conditions", ())
     return any(each["status"] != "True" and each["observedGeneration"] == generation for each in conditions)
 
 
 def is_outside(obj: Object) -> bool:
-    return is_refused(obj) and OUTSIDE in json.dumps(obj)
+    return is_rejected(obj) and OUTSIDE in json.dumps(obj)
 
 
 def is_inside(obj: Object) -> bool:
-    """Refused for something else, or granted."""
+    """Return whether the RecordSet passed the namespace check."""
     return "conditions" in obj.get("status", {}) and OUTSIDE not in json.dumps(obj)

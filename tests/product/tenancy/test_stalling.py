@@ -1,4 +1,4 @@
-"""Whatever a tenant sends, others are answered meanwhile: patterns, expressions and objects are bounded before they cost much."""
+"""Expensive patterns, CEL rules and objects from one tenant do not stall other requests."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ ATTACKERS, ROUNDS = 3, effort(1, full=3)
 SELECTOR = {"matchLabels": {"team": "web"}}
 PATTERNS = {
     "many repetitions": ["(a{0,60}b{0,60}){0,60}"],
-    "as many as there may be": [f"((a|b)*c{number})*d" for number in range(128)],
-    "more than that": ["(a*)*b"] * 5000,
+    "at the count limit": [f"((a|b)*c{number})*d" for number in range(128)],
+    "over the count limit": ["(a*)*b"] * 5000,
 }
-EVERY_WITH_EVERY = "self.spec.options.tags.all(a, self.spec.options.tags.all(b, a == b || a.matches('(x+x+)+y')))"
+QUADRATIC_RULE = "self.spec.options.tags.all(a, self.spec.options.tags.all(b, a == b || a.matches('(x+x+)+y')))"
 
 
 async def _send_zone(stage: Harness, patterns: list[str]) -> None:
@@ -40,9 +40,9 @@ async def _send_record_set(stage: Harness, spec: Object) -> None:
 
 
 async def _send_provider(stage: Harness, items: int) -> None:
-    """A rule that looks at each entry for each entry; who may write Providers is trusted with less than this."""
+    """Apply a Provider whose validation rule has quadratic cost."""
     tags = {"type": "array", "maxItems": items, "items": {"type": "string", "maxLength": 4000}}
-    rules = [{"rule": EVERY_WITH_EVERY, "message": "No."}]
+    rules = [{"rule": QUADRATIC_RULE, "message": "No."}]
     hostile = version(
         recordSet={"supportedTypes": ["A"], "schemas": {"options": payload(tags=tags)}, "validationRules": rules}
     )
@@ -53,20 +53,20 @@ async def _send_provider(stage: Harness, items: int) -> None:
 
 ATTACKS: dict[str, Callable[[Harness], Awaitable[None]]] = {
     **{f"patterns: {name}": partial(_send_zone, patterns=each) for name, each in PATTERNS.items()},
-    "texts of a megabyte": lambda stage: _send_record_set(
+    "1 MB of TXT values": lambda stage: _send_record_set(
         stage, {"txt": {"values": [f"{number:04}" + "x" * 3900 for number in range(300)]}}
     ),
     "a hundred thousand addresses": lambda stage: _send_record_set(
         stage, {"type": "A", "txt": None, "a": {"addresses": ["192.0.2.1"] * 100_000}}
     ),
     "a deep payload": lambda stage: _send_record_set(stage, {"options": _nested(200)}),
-    "a rule over thousands": lambda stage: _send_provider(stage, 5000),
-    "a rule over dozens": lambda stage: _send_provider(stage, 64),
+    "quadratic rule over 5000 items": lambda stage: _send_provider(stage, 5000),
+    "quadratic rule over 64 items": lambda stage: _send_provider(stage, 64),
 }
 
 
 @pytest.mark.parametrize("attack", ATTACKS)
-async def test_others_are_answered_meanwhile(stage: Harness, attack: str) -> None:
+async def test_expensive_request_does_not_stall_other_clients(stage: Harness, attack: str) -> None:
     await stage.apply(zone_class())
     done = asyncio.Event()
     slowest_s = 0.0
