@@ -44,7 +44,7 @@ if __name__ == "__main__":
     # Patch before importing modules that bind these as default arguments.
     time.monotonic = fast_monotonic
     kube.timestamp.utc_now = fast_now
-    uvloop.run = run    # type: ignore[assignment]  # The replacement has a narrower signature.
+    uvloop.run = run  # type: ignore[assignment]  # The replacement has a narrower signature.
     from cli.main import main
 
     main()

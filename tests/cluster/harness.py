@@ -23,7 +23,6 @@ from tools.chart import BIN, Manifest
 
 @dataclass(frozen=True, slots=True)
 class ClusterHarness:
-
     product: ClusterProduct
     kubectl: Command
     aws: FakeAws

@@ -22,7 +22,11 @@ from tools.control_plane import free_ports
 pytestmark = pytest.mark.slow
 
 COUNT = 60
-MANAGER_ARGS = ("--no-route53-controller-enabled", "--no-cloudflare-controller-enabled", "--no-external-controller-enabled")
+MANAGER_ARGS = (
+    "--no-route53-controller-enabled",
+    "--no-cloudflare-controller-enabled",
+    "--no-external-controller-enabled",
+)
 LIMIT_S = 60.0
 WITHOUT_A_LEADER_S = 40.0
 RETRY_S = 0.2
@@ -79,23 +83,23 @@ async def client(webhooks: WebhookCluster) -> AsyncIterator[Client]:
 
 
 @pytest.fixture
-async def stage(webhooks: WebhookCluster, client: Client) -> Harness:
+async def harness(webhooks: WebhookCluster, client: Client) -> Harness:
     name = f"test-{secrets.token_hex(4)}"
     await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    stage = Harness(client, webhooks.cluster.server.dns, name, f"{name}.test")
+    harness = Harness(client, webhooks.cluster.server.dns, name, f"{name}.test")
     assert await wait_for_leader(client) == "first"
-    await apply_with_retry(stage, claim("first", "A", "192.0.2.1"))
-    await stage.set_up()
-    return stage
+    await apply_with_retry(harness, claim("first", "A", "192.0.2.1"))
+    await harness.set_up()
+    return harness
 
 
-async def apply_with_retry(stage: Harness, each: Claim) -> int:
+async def apply_with_retry(harness: Harness, each: Claim) -> int:
     """Retry an apply until it succeeds, and return the number of failed webhook calls."""
     failures = 0
     async with asyncio.timeout(LIMIT_S):
         while True:
             try:
-                await stage.apply(each.manifest())
+                await harness.apply(each.manifest())
             except KubeError as error:
                 if "failed calling webhook" not in error.message:
                     raise
@@ -110,42 +114,42 @@ def batch(first: int, count: int) -> list[Claim]:
 
 
 async def test_killed_leader_is_replaced_while_its_webhook_endpoint_is_stale(
-    webhooks: WebhookCluster, client: Client, stage: Harness
+    webhooks: WebhookCluster, client: Client, harness: Harness
 ) -> None:
     await webhooks.start_manager("second")
-    async with watch_publications(client, stage.namespace) as published:
+    async with watch_publications(client, harness.namespace) as published:
         for each in batch(0, COUNT // 2):
-            await apply_with_retry(stage, each)
+            await apply_with_retry(harness, each)
         killing = asyncio.create_task(webhooks.kill_manager("first"))
-        failures = sum([await apply_with_retry(stage, each) for each in batch(COUNT // 2, COUNT // 2)])
+        failures = sum([await apply_with_retry(harness, each) for each in batch(COUNT // 2, COUNT // 2)])
         await killing
         await webhooks.remove_endpoint("first")
         every = batch(0, COUNT)
-        await stage.until_all_programmed(RECORD_SETS, [each.name for each in every], LIMIT_S)
-        stage.assert_answered(every)
+        await harness.until_all_programmed(RECORD_SETS, [each.name for each in every], LIMIT_S)
+        harness.assert_answered(every)
         published.assert_each_once()
     assert failures > 0, "the API server never called the killed manager"
     assert await wait_for_leader(client) == "second"
 
 
 async def test_writes_are_rejected_until_the_webhook_recovers(
-    webhooks: WebhookCluster, client: Client, stage: Harness
+    webhooks: WebhookCluster, client: Client, harness: Harness
 ) -> None:
     before = claim("before", "A", "192.0.2.1")
-    await stage.publish(before)
-    serial = stage.serial()
+    await harness.publish(before)
+    serial = harness.serial()
     await webhooks.kill_manager("first")
     await webhooks.remove_endpoint("first")
     after = claim("after", "A", "192.0.2.2")
     for refused in (after, claim("before", "A", "192.0.2.9")):
         with pytest.raises(KubeError, match="failed calling webhook"):
-            await stage.apply(refused.manifest())
-    stage.assert_answered([before])
-    assert stage.serial() == serial
+            await harness.apply(refused.manifest())
+    harness.assert_answered([before])
+    assert harness.serial() == serial
 
     await webhooks.start_manager("second")
-    await apply_with_retry(stage, after)
-    await stage.until_all_programmed(RECORD_SETS, [after.name], WITHOUT_A_LEADER_S)
-    stage.assert_answered([before, after])
+    await apply_with_retry(harness, after)
+    await harness.until_all_programmed(RECORD_SETS, [after.name], WITHOUT_A_LEADER_S)
+    harness.assert_answered([before, after])
     with pytest.raises(Invalid, match=r"spec\.name"):
-        await stage.apply(claim("UPPER", "A", "192.0.2.3").manifest(name="upper"))
+        await harness.apply(claim("UPPER", "A", "192.0.2.3").manifest(name="upper"))

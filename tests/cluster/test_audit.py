@@ -46,7 +46,10 @@ def test_each_request_is_reported_once_with_its_permission(tmp_path: Path) -> No
 def test_apply_uses_create_permission_when_it_creates_the_object(tmp_path: Path) -> None:
     made = event(1, "patch", 201, namespace="team", name="zone")
     permissions = [permission for _, permission in used_permissions(read_requests(log_of(tmp_path, made)))]
-    assert permissions == [Permission(GROUP, "zones", "patch", "team", "zone"), Permission(GROUP, "zones", "create", "team")]
+    assert permissions == [
+        Permission(GROUP, "zones", "patch", "team", "zone"),
+        Permission(GROUP, "zones", "create", "team"),
+    ]
 
 
 def test_denied_and_conversion_requests_are_not_writes(tmp_path: Path) -> None:

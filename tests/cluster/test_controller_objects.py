@@ -13,8 +13,8 @@ POLICY = "dns-api-controller-objects"
 
 
 def test_namespace_admin_cannot_write_controller_objects(programs: Path, tmp_path: Path) -> None:
-    with run_cluster(tmp_path, programs) as stand:
-        kubectl = stand.kubectl.with_namespace(INTRUDER)
+    with run_cluster(tmp_path, programs) as cluster:
+        kubectl = cluster.kubectl.with_namespace(INTRUDER)
         kubectl.ok("create", "namespace", INTRUDER)
         kubectl.ok("create", "rolebinding", "tenant", "--clusterrole=cluster-admin", "--user=tenant")
         for each in (claim.zone_class(), claim.zone("own.test")):

@@ -28,44 +28,48 @@ RENEWALS = 3
 
 
 @pytest.fixture(scope="module")
-def stand(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterHarness]:
-    with run_cluster(tmp_path_factory.mktemp("stand"), programs) as stand:
-        yield stand
-    assert stand.product.logged_errors() == ""
+def cluster(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterHarness]:
+    with run_cluster(tmp_path_factory.mktemp("cluster"), programs) as cluster:
+        yield cluster
+    assert cluster.product.logged_errors() == ""
 
 
-def test_idle_installation_writes_less_than_once_per_minute(stand: ClusterHarness) -> None:
+def test_idle_installation_writes_less_than_once_per_minute(cluster: ClusterHarness) -> None:
     """The limit includes Lease renewals, so the test uses a long Lease duration."""
-    create_everything(stand)
+    create_everything(cluster)
     begun = _after(0)
-    renewals, _, _ = _count_requests(stand, begun, _after(SETTLED_S))
-    stand.product.replace_manager(FAST, f"--lease-duration-seconds={LONG_LEASE_S}")
+    renewals, _, _ = _count_requests(cluster, begun, _after(SETTLED_S))
+    cluster.product.replace_manager(FAST, f"--lease-duration-seconds={LONG_LEASE_S}")
     start = _after(SETTLED_S)
-    before = _provider_calls(stand)
+    before = _provider_calls(cluster)
     end = _after(QUIET_S)
-    calls = [after - at_first for after, at_first in zip(_provider_calls(stand), before, strict=True)]
-    leases, others, requests = _count_requests(stand, start, end)
+    calls = [after - at_first for after, at_first in zip(_provider_calls(cluster), before, strict=True)]
+    leases, others, requests = _count_requests(cluster, start, end)
     summary = f"{others.total()} writes and {leases} renewals of a Lease of {LONG_LEASE_S} s, {requests} requests"
     print(
         f"\none simulated idle hour: {summary}; Route 53 and Cloudflare calls: {calls};"
-f" {renewals} renewals of a {LEASE_S} s Lease in {SETTLED_S:g} s; writes: {dict(others)}"
+        f" {renewals} renewals of a {LEASE_S} s Lease in {SETTLED_S:g} s; writes: {dict(others)}"
     )
     assert min(calls) > 0
     assert 0 < leases + others.total() < HOUR_MINUTES, others
     assert 0 < renewals <= SETTLED_S * RENEWALS / LEASE_S + 1
 
 
-def _count_requests(stand: ClusterHarness, start: str, end: str) -> tuple[int, Counter[str], int]:
+def _count_requests(cluster: ClusterHarness, start: str, end: str) -> tuple[int, Counter[str], int]:
     """Return the counts of Lease renewals, other writes by permission, and all requests."""
-    every = [each for each in read_requests(stand.product.plane.audit_log) if start <= each.at < end]
+    every = [each for each in read_requests(cluster.product.plane.audit_log) if start <= each.at < end]
     writes = Counter(f"{each.account}: {each.permission}" for each in every if each.is_write)
     leases = sum(count for permission, count in writes.items() if " leases." in permission)
-    return leases, Counter({permission: count for permission, count in writes.items() if " leases." not in permission}), len(every)
+    return (
+        leases,
+        Counter({permission: count for permission, count in writes.items() if " leases." not in permission}),
+        len(every),
+    )
 
 
-def _provider_calls(stand: ClusterHarness) -> tuple[int, int]:
+def _provider_calls(cluster: ClusterHarness) -> tuple[int, int]:
     """Return the number of Route 53 and Cloudflare API calls so far."""
-    return len(stand.aws.calls), len(stand.cloudflare.calls)
+    return len(cluster.aws.calls), len(cluster.cloudflare.calls)
 
 
 def _after(seconds: float) -> str:

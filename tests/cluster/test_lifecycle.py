@@ -32,58 +32,58 @@ ACCEPTED = (
 
 
 @pytest.fixture(scope="module")
-def stand(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterHarness]:
-    with run_cluster(tmp_path_factory.mktemp("stand"), programs) as stand:
-        yield stand
-    assert stand.product.logged_errors() == ""
+def cluster(programs: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterHarness]:
+    with run_cluster(tmp_path_factory.mktemp("cluster"), programs) as cluster:
+        yield cluster
+    assert cluster.product.logged_errors() == ""
 
 
-def test_zones_and_endpoints_are_created_and_deleted_on_every_provider(stand: ClusterHarness) -> None:
-    create_everything(stand)
+def test_zones_and_endpoints_are_created_and_deleted_on_every_provider(cluster: ClusterHarness) -> None:
+    create_everything(cluster)
     zones = ((cloudflare.TEAM, CLOUDS), ("aws", route53.DOMAIN))
     for namespace, domain in zones:
-        _publish_service(stand, namespace, domain)
-    _wait_for_conversions(stand, "hosted", "cloudflare", "route53")
+        _publish_service(cluster, namespace, domain)
+    _wait_for_conversions(cluster, "hosted", "cloudflare", "route53")
     for namespace, _ in zones:
-        stand.kubectl.ok("delete", "service", "door", "-n", namespace)
+        cluster.kubectl.ok("delete", "service", "door", "-n", namespace)
         endpoint = f"endpointrecordset/{endpoint_key(ObjectKey(namespace, 'door')).name}"
-        stand.kubectl.ok("wait", "--for=delete", endpoint, "-n", namespace, "--timeout=25s")
-    delete_everything(stand)
+        cluster.kubectl.ok("wait", "--for=delete", endpoint, "-n", namespace, "--timeout=25s")
+    delete_everything(cluster)
 
 
-def _publish_service(stand: ClusterHarness, namespace: str, domain: str) -> None:
+def _publish_service(cluster: ClusterHarness, namespace: str, domain: str) -> None:
     service = load_balancer("192.0.2.70")
     service["metadata"] |= {"namespace": namespace, "name": "door"}
     service["metadata"]["annotations"] = {HOSTNAMES_ANNOTATION: f"door.{domain}"}
-    stand.apply(service)
-    stand.kubectl.ok("patch", "service/door", "-n", namespace, "--subresource=status", "--type=merge", "-p", BALANCED)
+    cluster.apply(service)
+    cluster.kubectl.ok("patch", "service/door", "-n", namespace, "--subresource=status", "--type=merge", "-p", BALANCED)
 
 
-def _wait_for_conversions(stand: ClusterHarness, *providers: str) -> None:
+def _wait_for_conversions(cluster: ClusterHarness, *providers: str) -> None:
     groups = {f"endpoint.{provider}.dns.appthrust.io" for provider in providers}
-    poll_until(lambda: _called_conversions(stand) >= groups, "requests to the conversion APIs")
+    poll_until(lambda: _called_conversions(cluster) >= groups, "requests to the conversion APIs")
 
 
-def _called_conversions(stand: ClusterHarness) -> set[str]:
+def _called_conversions(cluster: ClusterHarness) -> set[str]:
     return {
         each.permission.group
-        for each in read_requests(stand.product.plane.audit_log)
+        for each in read_requests(cluster.product.plane.audit_log)
         if each.permission.resource == CONVERSION_PLURAL
     }
 
 
-def test_gateway_hostnames_are_published(stand: ClusterHarness) -> None:
-    stand.apply(
+def test_gateway_hostnames_are_published(cluster: ClusterHarness) -> None:
+    cluster.apply(
         example(
             "ZoneClass", "class", provider=HOSTED, controllerName=f"{HOSTED['name']}/controller", parameters=SERVERS
         ),
         example("Zone", "gateways", domainName="gateways.example", zoneClassRef={"name": "class"}, provider=HOSTED),
     )
-    stand.wait("zone/gateways")
+    cluster.wait("zone/gateways")
     listeners = [{"name": "http", "port": 80, "protocol": "HTTP"}]
     route = {"hostnames": ["shop.gateways.example"], "parentRefs": [{"name": "edge"}]}
     metadata = {"namespace": "default", "name": "edge"}
-    stand.apply(
+    cluster.apply(
         {
             **GATEWAY,
             "kind": "Gateway",
@@ -96,35 +96,37 @@ def test_gateway_hostnames_are_published(stand: ClusterHarness) -> None:
         ("gateway", '{"status":{"addresses":[{"type":"IPAddress","value":"192.0.2.90"}]}}'),
         ("httproute", ACCEPTED),
     ):
-        stand.kubectl.ok("patch", f"{kind}/edge", "--subresource=status", "--type=merge", "-p", status)
-    stand.kubectl.ok("wait", "--for=create", "endpointrecordset", "--all", "--timeout=25s")
-    stand.kubectl.ok("wait", "--for=condition=Resolved", "endpointrecordset", "--all", "--timeout=25s")
+        cluster.kubectl.ok("patch", f"{kind}/edge", "--subresource=status", "--type=merge", "-p", status)
+    cluster.kubectl.ok("wait", "--for=create", "endpointrecordset", "--all", "--timeout=25s")
+    cluster.kubectl.ok("wait", "--for=condition=Resolved", "endpointrecordset", "--all", "--timeout=25s")
 
 
-def test_endpoint_in_external_zone_calls_the_conversion_api(stand: ClusterHarness) -> None:
+def test_endpoint_in_external_zone_calls_the_conversion_api(cluster: ClusterHarness) -> None:
     binding = {"provider": EXTERNAL, "controllerName": f"{EXTERNAL['name']}/controller"}
-    parameters = {"probeTimeout": "1s", "nameServers": [f"127.0.0.1:{stand.dns_port}"]}
-    stand.apply(
+    parameters = {"probeTimeout": "1s", "nameServers": [f"127.0.0.1:{cluster.dns_port}"]}
+    cluster.apply(
         example("ZoneClass", "watched", **binding, parameters=parameters),
         example("Zone", "watched", domainName="watched.example", zoneClassRef={"name": "watched"}, provider=EXTERNAL),
     )
-    stand.wait("zone/watched", "Accepted")
-    _publish_service(stand, "default", "watched.example")
-    _wait_for_conversions(stand, *PROVIDERS)
+    cluster.wait("zone/watched", "Accepted")
+    _publish_service(cluster, "default", "watched.example")
+    _wait_for_conversions(cluster, *PROVIDERS)
 
 
-def test_manager_makes_only_authorized_requests(stand: ClusterHarness) -> None:
+def test_manager_makes_only_authorized_requests(cluster: ClusterHarness) -> None:
     granted = granted_permissions(render(*SETTINGS), "dns-api-manager")
-    requests = [each for each in read_requests(stand.product.plane.audit_log) if each.account == "dns-api-manager"]
+    requests = [each for each in read_requests(cluster.product.plane.audit_log) if each.account == "dns-api-manager"]
     assert len(requests) > 100
     assert {
-        str(permission) for _, permission in used_permissions(requests) if not any(each.covers(permission) for each in granted)
+        str(permission)
+        for _, permission in used_permissions(requests)
+        if not any(each.covers(permission) for each in granted)
     } == set()
     assert {str(each.permission) for each in requests if each.code in (401, 403)} == set()
 
 
-def test_name_server_only_reads_hosted_zones_and_patches_their_status(stand: ClusterHarness) -> None:
-    requests = [each for each in read_requests(stand.product.plane.audit_log) if each.account == "dns-api-server"]
+def test_name_server_only_reads_hosted_zones_and_patches_their_status(cluster: ClusterHarness) -> None:
+    requests = [each for each in read_requests(cluster.product.plane.audit_log) if each.account == "dns-api-server"]
     snapshots = {Permission("hosted.dns.appthrust.io", "hostedzones", verb) for verb in ("get", "list", "watch")}
     allowed = {*snapshots, Permission("hosted.dns.appthrust.io", "hostedzones/status", "patch")}
     assert granted_permissions(render(*SETTINGS), "dns-api-server") == allowed

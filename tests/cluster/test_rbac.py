@@ -41,7 +41,9 @@ def granted() -> dict[str, frozenset[Permission]]:
     return {account: granted_permissions(manifests, account) for account in ACCOUNTS}
 
 
-def test_every_granted_permission_is_used(requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]) -> None:
+def test_every_granted_permission_is_used(
+    requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]
+) -> None:
     needed: dict[str, set[Permission]] = {account: set() for account in ACCOUNTS}
     for account, permission in used_permissions(each for each in requests if each.code < 400):
         needed[account].add(permission)
@@ -52,12 +54,12 @@ def test_every_granted_permission_is_used(requests: list[AuditRequest], granted:
         if not any(permission.covers(each) for each in needed[account])
     }
     assert unused <= set(MAY_BE_UNUSED)
-    assert set(MAY_BE_UNUSED) <= {f"{account}: {permission}" for account, permissions in granted.items() for permission in permissions}
+    assert set(MAY_BE_UNUSED) <= {
+        f"{account}: {permission}" for account, permissions in granted.items() for permission in permissions
+    }
 
 
-def test_every_request_is_authorized(
-    requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]
-) -> None:
+def test_every_request_is_authorized(requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]) -> None:
     """Compare rules instead of status codes, because a starting API server briefly denies all requests."""
     unauthorized = {
         f"{account}: {permission}"

@@ -194,5 +194,6 @@ def _read(url: str) -> str:
 def _override(args: list[str], overrides: dict[str, str]) -> list[str]:
     options = [each.partition("=")[0] for each in args]
     return [
-        f"{option}={overrides[option]}" if option in overrides else each for option, each in zip(options, args, strict=True)
+        f"{option}={overrides[option]}" if option in overrides else each
+        for option, each in zip(options, args, strict=True)
     ]

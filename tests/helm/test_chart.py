@@ -119,7 +119,9 @@ def test_disabled_provider_appears_only_in_manager_flags(name: str) -> None:
     manifests = [each for each in render(*only_providers(*others)) if each["kind"] != "ValidatingAdmissionPolicy"]
     off = {f"--{name}-controller-enabled=false", f"--{name}-endpoint-conversion-enabled=false"}
     assert off <= set(container(manifests, "manager")["args"])
-    mentions = {text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}" in text or f"{name}ident" in text}
+    mentions = {
+        text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}" in text or f"{name}ident" in text
+    }
     assert mentions == off
 
 

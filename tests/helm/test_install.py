@@ -188,9 +188,7 @@ def _pods(manifests: list[Manifest]) -> Iterator[Manifest]:
             yield {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "pod-"}, "spec": spec}
 
 
-@pytest.mark.skipif(
-    bool(REAL_URL), reason="a real API server calls the Provider webhook, which is not running"
-)
+@pytest.mark.skipif(bool(REAL_URL), reason="a real API server calls the Provider webhook, which is not running")
 def test_disabling_provider_removes_its_objects_and_permissions(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
     helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
@@ -210,9 +208,7 @@ def test_disabling_provider_removes_its_objects_and_permissions(home: Path, kube
 
 @pytest.mark.slow
 @pytest.mark.skipif(bool(REAL_URL), reason="a real API server calls the Zone webhook, which is not running")
-def test_zones_survive_value_changes_and_uninstall(
-    home: Path, kubectl: Command, chart: str
-) -> None:
+def test_zones_survive_value_changes_and_uninstall(home: Path, kubectl: Command, chart: str) -> None:
     """HostedZones are also kept while the hosted provider is disabled."""
     helm, here = Command(BIN / "helm", home, NAMESPACE), kubectl.with_namespace("default")
     kept = ("zone/kept", "zoneunit/kept", "hostedzone/kept")

@@ -74,7 +74,9 @@ def test_every_granted_permission_is_used(cluster: Cluster) -> None:
         for permission in cluster.permissions(account) - proxy.used
     }
     assert unused - TIMING_DEPENDENT.keys() == NOT_NEEDED_HERE.keys()
-    assert TIMING_DEPENDENT.keys() <= {f"dns-api-manager: {permission}" for permission in cluster.permissions("dns-api-manager")}
+    assert TIMING_DEPENDENT.keys() <= {
+        f"dns-api-manager: {permission}" for permission in cluster.permissions("dns-api-manager")
+    }
 
 
 @pytest.mark.parametrize(
@@ -101,7 +103,10 @@ def test_requests_map_to_kubernetes_rbac_permissions(method: str, target: str, n
 
 
 def test_alerts_and_panels_use_existing_labels(scraped: Vector) -> None:
-    labels: dict[str, set[str]] = {**ERROR_METRICS, "aggregator_unavailable_apiservice": {"name"}}  # from kube-apiserver
+    labels: dict[str, set[str]] = {
+        **ERROR_METRICS,
+        "aggregator_unavailable_apiservice": {"name"},
+    }  # from kube-apiserver
     for each in scraped:
         labels.setdefault(dict(each)["__name__"], set()).update(dict(each))
 

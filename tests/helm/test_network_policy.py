@@ -36,7 +36,9 @@ def allowed(manifests: list[Manifest], component: str, direction: str, peer: Pee
     policy = find_object(manifests, "NetworkPolicy", f"dns-api-{component}")["spec"]
     assert policy["podSelector"]["matchLabels"].items() <= LABELS[component].items()
     assert set(policy["policyTypes"]) == {"Ingress", "Egress"}
-    return any(_passes(rule, "from" if direction == "ingress" else "to", peer, port, protocol) for rule in policy[direction])
+    return any(
+        _passes(rule, "from" if direction == "ingress" else "to", peer, port, protocol) for rule in policy[direction]
+    )
 
 
 def _passes(rule: Manifest, side: str, peer: Peer, port: int, protocol: str) -> bool:

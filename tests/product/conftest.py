@@ -27,7 +27,7 @@ def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
 
 
 @pytest.fixture
-def fragile(tmp_path: Path) -> Iterator[Product]:
+def own_product(tmp_path: Path) -> Iterator[Product]:
     """Run a dedicated instance that the test may kill."""
     folder = tmp_path / "product"
     folder.mkdir()
@@ -52,13 +52,13 @@ def cluster(product: Product, tmp_path_factory: pytest.TempPathFactory) -> Comma
 
 
 @pytest.fixture
-def kubectl(cluster: Command, stage: Harness) -> Command:
+def kubectl(cluster: Command, harness: Harness) -> Command:
     """kubectl in the test's namespace."""
-    return cluster.with_namespace(stage.namespace)
+    return cluster.with_namespace(harness.namespace)
 
 
 @pytest.fixture
-async def stage(product: Product, client: Client) -> Harness:
+async def harness(product: Product, client: Client) -> Harness:
     """A fresh namespace."""
     return await new_harness(product, client)
 

@@ -80,7 +80,7 @@ class Harness:
         """Return the names of the dns-api objects in the namespace, by kind."""
         return {ref.kind: names for ref in ALL_RESOURCES if (names := await self.names(ref))}
 
-    async def until(self, ref: ResourceRef, name: str, holds: Callable[[Object | None], bool]) -> Object | None:
+    async def until(self, ref: ResourceRef, name: str, predicate: Callable[[Object | None], bool]) -> Object | None:
         """Watch an object until it satisfies the predicate, which receives None if the object does not exist."""
         selector, namespace = f"metadata.name={name}", self._scope(ref)
         last: Object | None = None
@@ -88,7 +88,7 @@ class Harness:
             async with asyncio.timeout(TIMEOUT_S):
                 listing = await self._list(ref, namespace, selector)
                 last = next(iter(listing.items), None)
-                if holds(last):
+                if predicate(last):
                     return last
                 version = listing.resource_version
                 events = self.client.watch(
@@ -97,15 +97,15 @@ class Harness:
                 async with aclosing(events):
                     async for event in events:
                         last = None if event.type == "DELETED" else dict(event.object)
-                        if holds(last):
+                        if predicate(last):
                             return last
         except TimeoutError:
             pass
         raise AssertionError(f"timed out waiting for {ref.kind} {name}; last state: {_summary(last)}")
 
-    async def until_exists(self, ref: ResourceRef, name: str, holds: Callable[[Object], bool]) -> Object:
+    async def until_exists(self, ref: ResourceRef, name: str, predicate: Callable[[Object], bool]) -> Object:
         """Wait until the object exists and satisfies the predicate."""
-        found = await self.until(ref, name, lambda obj: obj is not None and holds(obj))
+        found = await self.until(ref, name, lambda obj: obj is not None and predicate(obj))
         assert found is not None
         return found
 
@@ -132,11 +132,11 @@ class Harness:
     async def until_condition(self, ref: ResourceRef, name: str, kind: str, status: str, reason: str) -> Object:
         """Wait for a condition of the object's newest generation and return it."""
 
-        def holds(obj: Object) -> bool:
+        def predicate(obj: Object) -> bool:
             found = condition(obj, kind)
             return found is not None and (found["status"], found["reason"]) == (status, reason)
 
-        found = condition(await self.until_exists(ref, name, holds), kind)
+        found = condition(await self.until_exists(ref, name, predicate), kind)
         assert found is not None
         return found
 

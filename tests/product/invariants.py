@@ -19,13 +19,13 @@ from tests.server.client import records
 REPLY_S = 0.25
 
 
-def first_serial(stage: Harness, newest: int) -> int:
+def first_serial(harness: Harness, newest: int) -> int:
     """Return the serial in the first response after a restart, asserting that it is at least `newest`."""
-    query = dns.message.make_query(stage.domain, "SOA", flags=0)
+    query = dns.message.make_query(harness.domain, "SOA", flags=0)
     deadline = time.monotonic() + START_S
     while time.monotonic() < deadline:
         try:
-            reply = dns.query.udp(query, stage.server.host, REPLY_S, stage.server.port)
+            reply = dns.query.udp(query, harness.server.host, REPLY_S, harness.server.port)
         except (dns.exception.Timeout, ConnectionRefusedError):
             continue
         assert reply.rcode() == dns.rcode.NOERROR, reply
@@ -35,40 +35,40 @@ def first_serial(stage: Harness, newest: int) -> int:
     raise AssertionError("the name server did not answer")
 
 
-def assert_answers_are_recent(stage: Harness, slots: Iterable[TrackedRecord]) -> None:
+def assert_answers_are_recent(harness: Harness, tracked: Iterable[TrackedRecord]) -> None:
     """Assert that each answer matches a value written since the last convergence."""
-    for slot in slots:
-        reply = stage.query(slot.owner, slot.type)
+    for record in tracked:
+        reply = harness.query(record.owner, record.type)
         if reply.rcode() == dns.rcode.NXDOMAIN:
-            assert None in slot.window, slot
+            assert None in record.window, record
         else:
             assert reply.rcode() == dns.rcode.NOERROR, reply
-            possible = [each.records(stage.domain) for each in slot.window if each is not None]
-            assert records(reply.answer) in possible, slot
+            possible = [each.records(harness.domain) for each in record.window if each is not None]
+            assert records(reply.answer) in possible, record
 
 
-async def assert_nothing_is_lost(stage: Harness, slots: Iterable[TrackedRecord]) -> None:
+async def assert_nothing_is_lost(harness: Harness, tracked: Iterable[TrackedRecord]) -> None:
     """Assert that every acknowledged write is stored."""
-    listing = await stage.client.list(RECORD_SETS, namespace=stage.namespace)
+    listing = await harness.client.list(RECORD_SETS, namespace=harness.namespace)
     stored = {obj["metadata"]["name"]: obj for obj in listing.items}
-    for slot in slots:
-        slot.resolve(stored.pop(slot.name, None))
+    for record in tracked:
+        record.resolve(stored.pop(record.name, None))
     assert stored == {}
 
 
-async def until_converged(stage: Harness, slots: Sequence[TrackedRecord]) -> None:
+async def until_converged(harness: Harness, tracked: Sequence[TrackedRecord]) -> None:
     """Wait until every RecordSet is Programmed or deleted."""
-    await stage.until_all_programmed(RECORD_SETS, {slot.name for slot in slots if slot.state is not None})
-    for slot in slots:
-        if slot.state is None:
-            await stage.until_deleted(RECORD_SETS, slot.name)
+    await harness.until_all_programmed(RECORD_SETS, {record.name for record in tracked if record.state is not None})
+    for record in tracked:
+        if record.state is None:
+            await harness.until_deleted(RECORD_SETS, record.name)
 
 
-def assert_all_answered(stage: Harness, slots: Iterable[TrackedRecord]) -> None:
+def assert_all_answered(harness: Harness, tracked: Iterable[TrackedRecord]) -> None:
     """Assert that DNS answers match the stored RecordSets, and mark them as served."""
-    for slot in slots:
-        if slot.state is None:
-            assert stage.rcode(slot.owner, slot.type) == "NXDOMAIN", slot
+    for record in tracked:
+        if record.state is None:
+            assert harness.rcode(record.owner, record.type) == "NXDOMAIN", record
         else:
-            stage.assert_answered([slot.state])
-        slot.mark_served()
+            harness.assert_answered([record.state])
+        record.mark_served()

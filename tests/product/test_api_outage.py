@@ -40,84 +40,84 @@ CLAIMS = [
 
 
 @pytest.fixture
-def replica(fragile: Product, tmp_path: Path) -> Iterator[ServerProcess]:
+def replica(own_product: Product, tmp_path: Path) -> Iterator[ServerProcess]:
     """Run a second name server in its own process."""
-    options = ["--kubeconfig", str(fragile.kubeconfig), "--name", NAME, "--cache-dir", str(tmp_path / "cache")]
+    options = ["--kubeconfig", str(own_product.kubeconfig), "--name", NAME, "--cache-dir", str(tmp_path / "cache")]
     with run_server(tmp_path, *options) as server:
         yield server
         assert "Traceback" not in server.log.read_text()
 
 
-async def test_server_answers_during_api_outage_and_catches_up(fragile: Product, replica: ServerProcess) -> None:
-    async with connect(fragile.kubeconfig) as client:
-        stage = await _set_up(fragile, client)
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
-    seen = replace(stage, server=replica.dns)
+async def test_server_answers_during_api_outage_and_catches_up(own_product: Product, replica: ServerProcess) -> None:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await _set_up(own_product, client)
+        await harness.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+    seen = replace(harness, server=replica.dns)
     seen.assert_answered(CLAIMS)
     serial = seen.serial()
 
-    fragile.kill()
+    own_product.kill()
     _assert_answers_unchanged(seen, replica, serial)
     for _ in range(2):
         replica.kill()
         replica.start()
         _assert_answers_unchanged(seen, replica, serial)
 
-    fragile.start()
-    async with connect(fragile.kubeconfig) as client:
-        stage = replace(stage, client=client)
+    own_product.start()
+    async with connect(own_product.kubeconfig) as client:
+        harness = replace(harness, client=client)
         edited = claim("www", "A", "192.0.2.2")
-        await stage.publish(edited)
-        await stage.delete(RECORD_SETS, "text-1-txt")
-        await stage.until_deleted(RECORD_SETS, "text-1-txt")
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+        await harness.publish(edited)
+        await harness.delete(RECORD_SETS, "text-1-txt")
+        await harness.until_deleted(RECORD_SETS, "text-1-txt")
+        await harness.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
     seen.assert_answered([edited, *(each for each in CLAIMS if each.owner not in ("www", "text-1"))])
     assert seen.rcode("text-1", "TXT") == "NXDOMAIN"
     assert seen.serial() > serial
 
 
-async def test_server_drops_record_deleted_while_it_was_down(fragile: Product, replica: ServerProcess) -> None:
-    async with connect(fragile.kubeconfig) as client:
-        stage = await _set_up(fragile, client)
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+async def test_server_drops_record_deleted_while_it_was_down(own_product: Product, replica: ServerProcess) -> None:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await _set_up(own_product, client)
+        await harness.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
         replica.kill()
-        await stage.delete(RECORD_SETS, "www-a")
-        await stage.until_deleted(RECORD_SETS, "www-a")
+        await harness.delete(RECORD_SETS, "www-a")
+        await harness.until_deleted(RECORD_SETS, "www-a")
         replica.start()
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
-        seen = replace(stage, server=replica.dns)
+        await harness.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+        seen = replace(harness, server=replica.dns)
         assert seen.rcode("www", "A") == "NXDOMAIN"
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(600)
-async def test_server_recovers_from_kills_during_writes(fragile: Product, replica: ServerProcess) -> None:
-    chance = random.Random(3)
-    slots = make_tracked_records(40)
-    writers = [Writer(slots[n::WRITERS], seed=n) for n in range(WRITERS)]
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
-        await stage.set_up()
-        seen = replace(stage, server=replica.dns)
-        await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+async def test_server_recovers_from_kills_during_writes(own_product: Product, replica: ServerProcess) -> None:
+    rng = random.Random(3)
+    tracked = make_tracked_records(40)
+    writers = [Writer(tracked[n::WRITERS], seed=n) for n in range(WRITERS)]
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        await harness.set_up()
+        seen = replace(harness, server=replica.dns)
+        await harness.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
         for _ in range(KILLS):
             serial = seen.serial()
-            await _kill_under_writes(stage, replica, writers, chance.uniform(0, MAX_WRITE_S))
+            await _kill_under_writes(harness, replica, writers, rng.uniform(0, MAX_WRITE_S))
             replica.start()
             first_serial(seen, serial)
-            assert_answers_are_recent(seen, slots)
-            await assert_nothing_is_lost(stage, slots)
-            await until_converged(stage, slots)
-            await stage.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
-            assert_all_answered(seen, slots)
-    fragile.kill()
+            assert_answers_are_recent(seen, tracked)
+            await assert_nothing_is_lost(harness, tracked)
+            await until_converged(harness, tracked)
+            await harness.until_exists(HOSTED_ZONES, ZONE, _is_served_by_replica)
+            assert_all_answered(seen, tracked)
+    own_product.kill()
     assert replica.stop() == 0
     replica.start()
-    assert_all_answered(seen, slots)
+    assert_all_answered(seen, tracked)
 
 
-async def _kill_under_writes(stage: Harness, replica: ServerProcess, writers: list[Writer], after_s: float) -> None:
-    writing = [asyncio.create_task(each.run(stage)) for each in writers]
+async def _kill_under_writes(harness: Harness, replica: ServerProcess, writers: list[Writer], after_s: float) -> None:
+    writing = [asyncio.create_task(each.run(harness)) for each in writers]
     await asyncio.sleep(after_s)
     replica.kill()
     for task in writing:
@@ -140,9 +140,9 @@ def test_server_is_not_ready_without_api_or_cache(tmp_path: Path) -> None:
 
 
 async def _set_up(product: Product, client: Client) -> Harness:
-    stage = await new_harness(product, client)
-    await stage.set_up(*CLAIMS)
-    return stage
+    harness = await new_harness(product, client)
+    await harness.set_up(*CLAIMS)
+    return harness
 
 
 def _assert_answers_unchanged(seen: Harness, replica: ServerProcess, serial: int) -> None:

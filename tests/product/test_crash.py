@@ -39,29 +39,29 @@ REPLY_S = 1.0
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-async def test_acknowledged_writes_survive_repeated_kills(fragile: Product) -> None:
-    chance = random.Random(20261130)
-    slots = make_tracked_records(WRITERS * RECORDS_PER_WRITER)
-    writers = [Writer(slots[n::WRITERS], seed=n) for n in range(WRITERS)]
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
-        await stage.set_up()
-    serial = stage.serial()
+async def test_acknowledged_writes_survive_repeated_kills(own_product: Product) -> None:
+    rng = random.Random(20261130)
+    tracked = make_tracked_records(WRITERS * RECORDS_PER_WRITER)
+    writers = [Writer(tracked[n::WRITERS], seed=n) for n in range(WRITERS)]
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        await harness.set_up()
+    serial = harness.serial()
     for kill in range(1, KILLS + 1):
-        seen = await _write_until_killed(fragile, stage, writers, chance.uniform(0, MAX_WRITE_S))
+        seen = await _write_until_killed(own_product, harness, writers, rng.uniform(0, MAX_WRITE_S))
         if kill % EARLY == 0:
-            fragile.launch()
-            await asyncio.sleep(chance.uniform(0, MAX_START_S))
-            fragile.kill()
-        start = fragile.launch()
-        serial = first_serial(stage, max(serial, seen))
-        assert_answers_are_recent(stage, slots)
+            own_product.launch()
+            await asyncio.sleep(rng.uniform(0, MAX_START_S))
+            own_product.kill()
+        start = own_product.launch()
+        serial = first_serial(harness, max(serial, seen))
+        assert_answers_are_recent(harness, tracked)
         assert start.until(READY, START_S)
-        async with connect(fragile.kubeconfig) as client:
-            live = replace(stage, client=client)
-            await assert_nothing_is_lost(live, slots)
-            await until_converged(live, slots)
-            assert_all_answered(live, slots)
+        async with connect(own_product.kubeconfig) as client:
+            live = replace(harness, client=client)
+            await assert_nothing_is_lost(live, tracked)
+            await until_converged(live, tracked)
+            assert_all_answered(live, tracked)
             manifest = await live.find(HOSTED_ZONES, ZONE)
             assert manifest is not None
             assert live.serial() == manifest["spec"]["serial"] >= serial
@@ -69,24 +69,24 @@ async def test_acknowledged_writes_survive_repeated_kills(fragile: Product) -> N
     assert min(each.acknowledged for each in writers) > KILLS
 
 
-async def _write_until_killed(product: Product, stage: Harness, writers: list[Writer], after_s: float) -> int:
+async def _write_until_killed(product: Product, harness: Harness, writers: list[Writer], after_s: float) -> int:
     """Run the writers, kill the product and return the last serial that it served."""
     async with connect(product.kubeconfig) as client, asyncio.TaskGroup() as tasks:
-        watcher = tasks.create_task(_newest_serial(stage))
-        writing = [tasks.create_task(each.run(replace(stage, client=client))) for each in writers]
+        watcher = tasks.create_task(_newest_serial(harness))
+        writing = [tasks.create_task(each.run(replace(harness, client=client))) for each in writers]
         await asyncio.sleep(after_s)
         product.kill()
         await asyncio.wait(writing)
     return watcher.result()
 
 
-async def _newest_serial(stage: Harness) -> int:
+async def _newest_serial(harness: Harness) -> int:
     """Poll the serial until a query times out, asserting that it never decreases."""
     serial = 0
-    query = dns.message.make_query(stage.domain, "SOA", flags=0)
+    query = dns.message.make_query(harness.domain, "SOA", flags=0)
     while True:
         try:
-            reply = await dns.asyncquery.udp(query, stage.server.host, REPLY_S, stage.server.port)
+            reply = await dns.asyncquery.udp(query, harness.server.host, REPLY_S, harness.server.port)
         except dns.exception.Timeout:
             return serial
         found = int(reply.answer[0][0].serial)

@@ -16,96 +16,100 @@ WWW, API = claim("www", "A", "192.0.2.1"), claim("api", "AAAA", "2001:db8::1")
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(50)]
 
 
-async def test_deleted_hosted_zone_is_recreated(stage: Harness) -> None:
-    await stage.set_up(WWW, API)
-    before = await stage.find(HOSTED_ZONES, ZONE)
+async def test_deleted_hosted_zone_is_recreated(harness: Harness) -> None:
+    await harness.set_up(WWW, API)
+    before = await harness.find(HOSTED_ZONES, ZONE)
     assert before is not None
-    serial = stage.serial()
-    await stage.delete(HOSTED_ZONES, ZONE)
-    after = await stage.until_exists(HOSTED_ZONES, ZONE, lambda obj: _uid(obj) != _uid(before) and _is_served(obj))
+    serial = harness.serial()
+    await harness.delete(HOSTED_ZONES, ZONE)
+    after = await harness.until_exists(HOSTED_ZONES, ZONE, lambda obj: _uid(obj) != _uid(before) and _is_served(obj))
     assert after["spec"]["digest"] == before["spec"]["digest"]
-    stage.assert_answered([WWW, API])
-    assert stage.serial() >= serial
-    await stage.publish(claim("www", "A", "192.0.2.2"))
-    stage.assert_answered([claim("www", "A", "192.0.2.2"), API])
+    harness.assert_answered([WWW, API])
+    assert harness.serial() >= serial
+    await harness.publish(claim("www", "A", "192.0.2.2"))
+    harness.assert_answered([claim("www", "A", "192.0.2.2"), API])
 
 
-async def test_deleted_hosted_zone_page_is_recreated(stage: Harness) -> None:
-    await stage.set_up(*LARGE)
-    page = next(name for name in await stage.names(HOSTED_ZONES) if name != ZONE)
-    before = await stage.find(HOSTED_ZONES, page)
+async def test_deleted_hosted_zone_page_is_recreated(harness: Harness) -> None:
+    await harness.set_up(*LARGE)
+    page = next(name for name in await harness.names(HOSTED_ZONES) if name != ZONE)
+    before = await harness.find(HOSTED_ZONES, page)
     assert before is not None
-    await stage.delete(HOSTED_ZONES, page)
-    await stage.until_exists(HOSTED_ZONES, page, lambda obj: _uid(obj) != _uid(before))
-    stage.assert_answered(LARGE)
+    await harness.delete(HOSTED_ZONES, page)
+    await harness.until_exists(HOSTED_ZONES, page, lambda obj: _uid(obj) != _uid(before))
+    harness.assert_answered(LARGE)
     edited = claim("text-0", "TXT", "y" * 2000)
-    await stage.publish(edited)
-    stage.assert_answered([edited, *LARGE[1:]])
+    await harness.publish(edited)
+    harness.assert_answered([edited, *LARGE[1:]])
 
 
-async def test_modified_hosted_zone_is_repaired(stage: Harness) -> None:
-    await stage.set_up(WWW, API)
-    before = await stage.find(HOSTED_ZONES, ZONE)
+async def test_modified_hosted_zone_is_repaired(harness: Harness) -> None:
+    await harness.set_up(WWW, API)
+    before = await harness.find(HOSTED_ZONES, ZONE)
     assert before is not None
     wrong = [{**each, "ttl": 1} for each in before["spec"]["recordSets"]]
-    await stage.client.patch_merge(HOSTED_ZONES, {"spec": {"recordSets": wrong}}, namespace=stage.namespace, name=ZONE)
-    await stage.until_exists(
+    await harness.client.patch_merge(
+        HOSTED_ZONES, {"spec": {"recordSets": wrong}}, namespace=harness.namespace, name=ZONE
+    )
+    await harness.until_exists(
         HOSTED_ZONES, ZONE, lambda obj: obj["spec"]["recordSets"] == before["spec"]["recordSets"] and _is_served(obj)
     )
-    stage.assert_answered([WWW, API])
+    harness.assert_answered([WWW, API])
     for each in (WWW, API):
-        await stage.until_programmed(RECORD_SETS, each.name)
+        await harness.until_programmed(RECORD_SETS, each.name)
 
 
-async def test_modified_zone_unit_is_repaired(stage: Harness) -> None:
-    await stage.set_up(WWW, API)
-    await stage.client.patch_merge(ZONE_UNITS, {"spec": {"recordSets": []}}, namespace=stage.namespace, name=ZONE)
-    await stage.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
+async def test_modified_zone_unit_is_repaired(harness: Harness) -> None:
+    await harness.set_up(WWW, API)
+    await harness.client.patch_merge(ZONE_UNITS, {"spec": {"recordSets": []}}, namespace=harness.namespace, name=ZONE)
+    await harness.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
     for each in (WWW, API):
-        await stage.until_programmed(RECORD_SETS, each.name)
+        await harness.until_programmed(RECORD_SETS, each.name)
     edited = claim("www", "A", "192.0.2.2")
-    await stage.publish(edited)
-    stage.assert_answered([edited, API])
+    await harness.publish(edited)
+    harness.assert_answered([edited, API])
 
 
-async def test_modified_status_is_repaired(stage: Harness) -> None:
-    await stage.set_up(WWW)
+async def test_modified_status_is_repaired(harness: Harness) -> None:
+    await harness.set_up(WWW)
     for ref, name in ((RECORD_SETS, WWW.name), (ZONES, ZONE)):
-        before = await stage.find(ref, name)
+        before = await harness.find(ref, name)
         assert before is not None
-        await stage.client.patch_merge(
-            ref, {"status": {"conditions": []}}, namespace=stage.namespace, name=name, subresource="status"
+        await harness.client.patch_merge(
+            ref, {"status": {"conditions": []}}, namespace=harness.namespace, name=name, subresource="status"
         )
-        after = await stage.until_exists(ref, name, is_programmed)
+        after = await harness.until_exists(ref, name, is_programmed)
         assert {each["type"] for each in after["status"]["conditions"]} == {"Accepted", "Programmed"}
 
 
-async def test_removed_finalizers_are_restored(stage: Harness) -> None:
-    await stage.set_up(WWW)
+async def test_removed_finalizers_are_restored(harness: Harness) -> None:
+    await harness.set_up(WWW)
     for ref, name in ((RECORD_SETS, WWW.name), (ZONES, ZONE), (ZONE_UNITS, ZONE)):
-        before = await stage.find(ref, name)
+        before = await harness.find(ref, name)
         assert before is not None
-        await stage.client.patch_merge(ref, {"metadata": {"finalizers": None}}, namespace=stage.namespace, name=name)
-        await stage.until_exists(ref, name, _has_finalizers_of(before))
-    await stage.delete(RECORD_SETS, WWW.name)
-    await stage.until_deleted(RECORD_SETS, WWW.name)
-    assert stage.rcode("www", "A") == "NXDOMAIN"
+        await harness.client.patch_merge(
+            ref, {"metadata": {"finalizers": None}}, namespace=harness.namespace, name=name
+        )
+        await harness.until_exists(ref, name, _has_finalizers_of(before))
+    await harness.delete(RECORD_SETS, WWW.name)
+    await harness.until_deleted(RECORD_SETS, WWW.name)
+    assert harness.rcode("www", "A") == "NXDOMAIN"
 
 
-async def test_records_are_still_served_after_provider_is_deleted(fragile: Product) -> None:
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
-        await stage.set_up(WWW, API)
+async def test_records_are_still_served_after_provider_is_deleted(own_product: Product) -> None:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        await harness.set_up(WWW, API)
         await client.delete(PROVIDERS, name=PROVIDER["name"])
-        await stage.until_condition(ZONES, ZONE, "Accepted", "False", "InvalidProvider")
-        stage.assert_answered([WWW, API])
-        await stage.delete(RECORD_SETS, API.name)
-        await stage.until_deleted(RECORD_SETS, API.name)
-        assert stage.rcode("api", "AAAA") == "NXDOMAIN"
+        await harness.until_condition(ZONES, ZONE, "Accepted", "False", "InvalidProvider")
+        harness.assert_answered([WWW, API])
+        await harness.delete(RECORD_SETS, API.name)
+        await harness.until_deleted(RECORD_SETS, API.name)
+        assert harness.rcode("api", "AAAA") == "NXDOMAIN"
         provider = next(each for each in manifests() if each["metadata"]["name"] == PROVIDER["name"])
         await client.apply(PROVIDERS, dict(provider), manager="test", force=True)
-        await stage.publish(claim("www", "A", "192.0.2.2"))
-        stage.assert_answered([claim("www", "A", "192.0.2.2")])
+        await harness.publish(claim("www", "A", "192.0.2.2"))
+        harness.assert_answered([claim("www", "A", "192.0.2.2")])
 
 
 def _uid(obj: Object) -> str:

@@ -42,12 +42,12 @@ def example_product(folder: Path, tmp_path: Path) -> Iterator[Product]:
 async def test_every_example_is_served(example_product: Product, folder: Path) -> None:
     claims = [each for each in documents(folder) if each["kind"] == "RecordSet"]
     async with connect(example_product.kubeconfig) as client:
-        stage = Harness(client, example_product.dns, "default", DOMAIN)
-        await stage.until_programmed(ZONES, DOMAIN)
-        await stage.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims})
+        harness = Harness(client, example_product.dns, "default", DOMAIN)
+        await harness.until_programmed(ZONES, DOMAIN)
+        await harness.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims})
         cuts = [each["spec"]["name"] for each in claims if each["spec"]["type"] == "NS"]
         for each in map(claim_of, claims):
-            reply = stage.query(each.owner, each.type)
+            reply = harness.query(each.owner, each.type)
             below = any(each.owner == cut or each.owner.endswith(f".{cut}") for cut in cuts)
             if not below:
                 assert records(reply.answer) == each.records(DOMAIN)
@@ -59,9 +59,9 @@ async def test_every_example_is_served(example_product: Product, folder: Path) -
 
         edited = claim("api", "A", "192.0.2.99", ttl=60)
         replace_in(folder, "192.0.2.20", "192.0.2.99")
-        await stage.until_exists(RECORD_SETS, "api-a.example.com", lambda obj: obj["metadata"]["generation"] == 2)
-        await stage.until_programmed(RECORD_SETS, "api-a.example.com")
-        stage.assert_answered([edited])
+        await harness.until_exists(RECORD_SETS, "api-a.example.com", lambda obj: obj["metadata"]["generation"] == 2)
+        await harness.until_programmed(RECORD_SETS, "api-a.example.com")
+        harness.assert_answered([edited])
 
 
 def replace_in(folder: Path, old: str, new: str) -> None:

@@ -21,23 +21,23 @@ ORDERS = list(permutations(OBJECTS))
 
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
 @pytest.mark.parametrize("pace", ["in one go", "one after the other"])
-async def test_objects_are_programmed_in_any_apply_order(stage: Harness, order: tuple[str, ...], pace: str) -> None:
-    manifests = {"ZoneClass": zone_class(), "Zone": zone(stage.domain), "RecordSet": WWW.manifest()}
+async def test_objects_are_programmed_in_any_apply_order(harness: Harness, order: tuple[str, ...], pace: str) -> None:
+    manifests = {"ZoneClass": zone_class(), "Zone": zone(harness.domain), "RecordSet": WWW.manifest()}
     for kind in order:
-        await stage.apply(manifests[kind])
+        await harness.apply(manifests[kind])
         if pace == "one after the other":
             ref, name = OBJECTS[kind]
-            await stage.until_exists(ref, name, lambda obj: condition(obj, "Accepted") is not None)
+            await harness.until_exists(ref, name, lambda obj: condition(obj, "Accepted") is not None)
     for ref, name in (OBJECTS["Zone"], OBJECTS["RecordSet"]):
-        obj = await stage.until_programmed(ref, name)
+        obj = await harness.until_programmed(ref, name)
         assert obj["metadata"]["generation"] == 1
-    stage.assert_answered([WWW])
+    harness.assert_answered([WWW])
 
 
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
-async def test_objects_are_removed_in_any_deletion_order(stage: Harness, order: tuple[str, ...]) -> None:
-    await stage.set_up(WWW)
+async def test_objects_are_removed_in_any_deletion_order(harness: Harness, order: tuple[str, ...]) -> None:
+    await harness.set_up(WWW)
     for kind in order:
-        await stage.delete(*OBJECTS[kind])
-    await stage.until_nothing_remains()
-    assert stage.rcode("www", "A") == "REFUSED"
+        await harness.delete(*OBJECTS[kind])
+    await harness.until_nothing_remains()
+    assert harness.rcode("www", "A") == "REFUSED"

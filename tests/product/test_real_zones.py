@@ -51,19 +51,17 @@ def test_served_zone_matches_zone_file(path: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("limit", [effort(100, full=1000), None], ids=["limited", "all"])
-async def test_imported_zone_matches_zone_file(
-    fragile: Product, tmp_path: Path, limit: int | None
-) -> None:
+async def test_imported_zone_matches_zone_file(own_product: Product, tmp_path: Path, limit: int | None) -> None:
     path = next(path for path in FILES if path.stem == IMPORTED)
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
-        claims = imported(path, stage.namespace, tmp_path / "manifests.yaml", limit)
-        run("apply", "-f", str(tmp_path / "manifests.yaml"), "--kubeconfig", str(fragile.kubeconfig))
-        await stage.until_programmed(ZONES, IMPORTED)
-        await stage.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims}, LIMIT_S)
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        claims = imported(path, harness.namespace, tmp_path / "manifests.yaml", limit)
+        run("apply", "-f", str(tmp_path / "manifests.yaml"), "--kubeconfig", str(own_product.kubeconfig))
+        await harness.until_programmed(ZONES, IMPORTED)
+        await harness.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims}, LIMIT_S)
 
     zone = RealZone(path)
-    checker = AnswerChecker(zone, stage.server, joined=True)
+    checker = AnswerChecker(zone, harness.server, joined=True)
     for each in claims:
         rrset = zone.find(owner_of(each, zone.origin), dns.rdatatype.from_text(each["spec"]["type"]))
         assert rrset is not None

@@ -29,49 +29,49 @@ ENDS = [pytest.param(Product.stop, id="graceful", marks=pytest.mark.slow), pytes
 
 
 @pytest.mark.parametrize("end", ENDS)
-async def test_restart_writes_nothing(fragile: Product, end: End) -> None:
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
-        await stage.set_up(*MANY[:20], *LARGE)
+async def test_restart_writes_nothing(own_product: Product, end: End) -> None:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        await harness.set_up(*MANY[:20], *LARGE)
         before = await versions(client, ALL_RESOURCES)
-    serial = stage.serial()
-    end(fragile)
-    fragile.fork = False  # Output that depends on set order would now differ.
-    fragile.start()
-    stage.assert_answered([*MANY[:20], *LARGE])
-    assert stage.serial() == serial
-    async with connect(fragile.kubeconfig) as client:
+    serial = harness.serial()
+    end(own_product)
+    own_product.fork = False  # Output that depends on set order would now differ.
+    own_product.start()
+    harness.assert_answered([*MANY[:20], *LARGE])
+    assert harness.serial() == serial
+    async with connect(own_product.kubeconfig) as client:
         # A watch may be unable to resume from before the restart.
         assert await writes_since(client, await checkpoint(client, ALL_RESOURCES), SETTLED_S) == {}
         assert await versions(client, ALL_RESOURCES) == before
 
 
 @pytest.mark.parametrize("end", ENDS)
-async def test_pending_record_sets_are_programmed_after_restart(fragile: Product, end: End) -> None:
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
-        await stage.set_up()
+async def test_pending_record_sets_are_programmed_after_restart(own_product: Product, end: End) -> None:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        await harness.set_up()
         for each in MANY:
-            await stage.apply(each.manifest())
-    end(fragile)
-    fragile.start()
-    async with connect(fragile.kubeconfig) as client:
-        live = replace(stage, client=client)
+            await harness.apply(each.manifest())
+    end(own_product)
+    own_product.start()
+    async with connect(own_product.kubeconfig) as client:
+        live = replace(harness, client=client)
         await live.until_all_programmed(RECORD_SETS, {each.name for each in MANY})
-    stage.assert_answered(MANY)
+    harness.assert_answered(MANY)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(KILLS_IN_DELETION))
-async def test_interrupted_deletion_resumes_after_restart(fragile: Product, seed: int) -> None:
-    chance = random.Random(seed)
-    async with connect(fragile.kubeconfig) as client:
-        gone, left = await new_harness(fragile, client), await new_harness(fragile, client)
-        for stage in (gone, left):
-            await stage.set_up(*MANY[:40], *LARGE)
-        await _kill_during_deletion(fragile, gone, left, chance.uniform(0, 0.3))
-    fragile.start()
-    async with connect(fragile.kubeconfig) as client:
+async def test_interrupted_deletion_resumes_after_restart(own_product: Product, seed: int) -> None:
+    rng = random.Random(seed)
+    async with connect(own_product.kubeconfig) as client:
+        gone, left = await new_harness(own_product, client), await new_harness(own_product, client)
+        for harness in (gone, left):
+            await harness.set_up(*MANY[:40], *LARGE)
+        await _kill_during_deletion(own_product, gone, left, rng.uniform(0, 0.3))
+    own_product.start()
+    async with connect(own_product.kubeconfig) as client:
         gone, left = replace(gone, client=client), replace(left, client=client)
         await _delete_everything(gone, left)
         await gone.until_deleted(NAMESPACES, gone.namespace)

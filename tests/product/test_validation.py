@@ -90,14 +90,14 @@ INVALID: dict[str, InvalidCase] = {
 
 
 @pytest.mark.parametrize("case", INVALID)
-async def test_rejection_lists_every_invalid_field(stage: Harness, case: str) -> None:
+async def test_rejection_lists_every_invalid_field(harness: Harness, case: str) -> None:
     wrong, fields = INVALID[case]
     with pytest.raises(Invalid) as caught:
-        await stage.apply(wrong)
+        await harness.apply(wrong)
     assert {cause.field for cause in caught.value.causes} == fields
     for cause in caught.value.causes:
         assert cause.message
-    assert await stage.remaining_objects() == {}
+    assert await harness.remaining_objects() == {}
 
 
 @pytest.mark.parametrize("case", INVALID)
@@ -119,9 +119,9 @@ def test_kubectl_shows_every_invalid_field(kubectl: Command, case: str, how: str
     ],
     ids=lambda each: ".".join(each) if isinstance(each, tuple) else "",
 )
-async def test_record_set_identity_fields_are_immutable(stage: Harness, field: tuple[str, ...], value: str) -> None:
+async def test_record_set_identity_fields_are_immutable(harness: Harness, field: tuple[str, ...], value: str) -> None:
     www = claim("www", "A", "192.0.2.1")
-    await stage.set_up(www)
+    await harness.set_up(www)
     changed = copy.deepcopy(www.manifest())
     *parents, last = field
     inside = changed["spec"]
@@ -129,42 +129,42 @@ async def test_record_set_identity_fields_are_immutable(stage: Harness, field: t
         inside = inside[each]
     inside[last] = value
     with pytest.raises(Invalid) as caught:
-        await stage.apply(changed)
+        await harness.apply(changed)
     assert "immutable" in caught.value.message
     assert any(cause.field.startswith(f"spec.{field[0]}") for cause in caught.value.causes)
-    stage.assert_answered([www])
+    harness.assert_answered([www])
 
 
-async def test_zone_class_condition_lists_every_invalid_parameter(stage: Harness) -> None:
+async def test_zone_class_condition_lists_every_invalid_parameter(harness: Harness) -> None:
     """The provider controller validates constraints that its schema cannot express."""
     servers = [{"name": "ns1.example.net", "addresses": ["192.0.2.1", "192.0.2.300"]}]
-    await stage.apply(zone_class(nameServers=servers, transfer={"allow": ["192.0.2.1/24"]}, soa={"minimum": 10}))
-    found = await stage.until_condition(ZONE_CLASSES, ZONE_CLASS, "Accepted", "False", "InvalidParameters")
+    await harness.apply(zone_class(nameServers=servers, transfer={"allow": ["192.0.2.1/24"]}, soa={"minimum": 10}))
+    found = await harness.until_condition(ZONE_CLASSES, ZONE_CLASS, "Accepted", "False", "InvalidParameters")
     for field in ("nameServers[0].addresses[1]", "transfer.allow[0]", "negativeTTL"):
         assert f"spec.parameters.{field}: found" in found["message"]
-    await stage.apply(zone(stage.domain))
-    await stage.until_condition(ZONES, ZONE, "Accepted", "False", "ZoneClassNotAccepted")
-    await stage.apply(zone_class())
-    await stage.until_programmed(ZONES, ZONE)
+    await harness.apply(zone(harness.domain))
+    await harness.until_condition(ZONES, ZONE, "Accepted", "False", "ZoneClassNotAccepted")
+    await harness.apply(zone_class())
+    await harness.until_programmed(ZONES, ZONE)
 
 
-async def test_name_is_rejected_when_fqdn_is_too_long(stage: Harness) -> None:
-    await stage.set_up()
+async def test_name_is_rejected_when_fqdn_is_too_long(harness: Harness) -> None:
+    await harness.set_up()
     label = "a" * 63
     long = claim(f"{label}.{label}.{label}.{label}", "A", "192.0.2.1").manifest(name="long")
     with pytest.raises(Invalid) as caught:
-        await stage.apply(long)
+        await harness.apply(long)
     assert [cause.field for cause in caught.value.causes] == ["spec.name"]
 
 
-async def test_rejected_edit_changes_nothing(stage: Harness) -> None:
+async def test_rejected_edit_changes_nothing(harness: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
-    await stage.set_up(www)
+    await harness.set_up(www)
     with pytest.raises(Invalid):
-        await stage.apply(claim("www", "A", "nonsense").manifest())
-    obj = await stage.until_programmed(RECORD_SETS, www.name)
+        await harness.apply(claim("www", "A", "nonsense").manifest())
+    obj = await harness.until_programmed(RECORD_SETS, www.name)
     assert obj["metadata"]["generation"] == 1
-    stage.assert_answered([www])
+    harness.assert_answered([www])
 
 
 def test_unknown_field_is_rejected_with_its_path(kubectl: Command) -> None:

@@ -19,23 +19,23 @@ MANY = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(50
 LARGE = [claim(f"text-{number}", "TXT", "x" * 2000) for number in range(50)]
 
 
-async def test_edit_writes_only_record_set_zone_unit_and_hosted_zone(stage: Harness) -> None:
-    await stage.set_up(*MANY)
-    start = await checkpoint(stage.client, ALL_RESOURCES)
+async def test_edit_writes_only_record_set_zone_unit_and_hosted_zone(harness: Harness) -> None:
+    await harness.set_up(*MANY)
+    start = await checkpoint(harness.client, ALL_RESOURCES)
     edited = claim(MANY[7].owner, "A", "198.51.100.1")
-    await stage.publish(edited)
-    written = await writes_since(stage.client, start, SETTLED_S, stage.namespace)
+    await harness.publish(edited)
+    written = await writes_since(harness.client, start, SETTLED_S, harness.namespace)
     touched = {("RecordSet", edited.name), ("ZoneUnit", ZONE), ("HostedZone", ZONE)}
-    assert written.keys() == {(kind, ObjectKey(stage.namespace, name)) for kind, name in touched}
+    assert written.keys() == {(kind, ObjectKey(harness.namespace, name)) for kind, name in touched}
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
-async def test_edit_in_large_zone_replaces_one_page(stage: Harness) -> None:
-    await stage.set_up(*LARGE)
-    start = await checkpoint(stage.client, ALL_RESOURCES)
+async def test_edit_in_large_zone_replaces_one_page(harness: Harness) -> None:
+    await harness.set_up(*LARGE)
+    start = await checkpoint(harness.client, ALL_RESOURCES)
     edited = claim(LARGE[7].owner, "TXT", "y" * 2000)
-    await stage.publish(edited)
-    written = await writes_since(stage.client, start, SETTLED_S, stage.namespace)
+    await harness.publish(edited)
+    written = await writes_since(harness.client, start, SETTLED_S, harness.namespace)
     pages = {key: count for (kind, key), count in written.items() if kind == "HostedZone" and key.name != ZONE}
     others = {(kind, key.name) for kind, key in written if key not in pages}
     assert list(pages.values()) == [1, 1]  # One page created, one deleted.
@@ -43,42 +43,47 @@ async def test_edit_in_large_zone_replaces_one_page(stage: Harness) -> None:
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
-async def test_unchanged_apply_writes_nothing(stage: Harness) -> None:
-    await stage.set_up(*MANY[:5])
-    start = await checkpoint(stage.client, ALL_RESOURCES)
-    await stage.apply(zone(stage.domain))
+async def test_unchanged_apply_writes_nothing(harness: Harness) -> None:
+    await harness.set_up(*MANY[:5])
+    start = await checkpoint(harness.client, ALL_RESOURCES)
+    await harness.apply(zone(harness.domain))
     for each in MANY[:5]:
-        await stage.apply(each.manifest())
-    assert await writes_since(stage.client, start, SETTLED_S, stage.namespace) == {}
+        await harness.apply(each.manifest())
+    assert await writes_since(harness.client, start, SETTLED_S, harness.namespace) == {}
 
 
-async def test_conflicting_record_set_causes_no_writes_to_other_objects(stage: Harness) -> None:
-    await stage.set_up(*MANY[:5])
-    start = await checkpoint(stage.client, ALL_RESOURCES)
-    rival = claim(MANY[0].owner, "A", "192.0.2.200").manifest(name="rival")
-    await stage.apply(rival)
-    await stage.until_condition(RECORD_SETS, "rival", "Accepted", "False", "RecordSetConflict")
-    written = await writes_since(stage.client, start, SETTLED_S, stage.namespace)
-    assert written.keys() == {("RecordSet", ObjectKey(stage.namespace, "rival"))}
+async def test_conflicting_record_set_causes_no_writes_to_other_objects(harness: Harness) -> None:
+    await harness.set_up(*MANY[:5])
+    start = await checkpoint(harness.client, ALL_RESOURCES)
+    contender = claim(MANY[0].owner, "A", "192.0.2.200").manifest(name="contender")
+    await harness.apply(contender)
+    await harness.until_condition(RECORD_SETS, "contender", "Accepted", "False", "RecordSetConflict")
+    written = await writes_since(harness.client, start, SETTLED_S, harness.namespace)
+    assert written.keys() == {("RecordSet", ObjectKey(harness.namespace, "contender"))}
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
-async def test_reconcile_request_is_only_copied_to_zone_unit(stage: Harness) -> None:
-    await stage.set_up(*MANY[:5])
-    refs = [ref for ref in await watchable_resources(stage.client) if ref.kind != EVENTS.kind]  # Both Event API groups.
-    start = await checkpoint(stage.client, refs)
+async def test_reconcile_request_is_only_copied_to_zone_unit(harness: Harness) -> None:
+    await harness.set_up(*MANY[:5])
+    refs = [
+        ref for ref in await watchable_resources(harness.client) if ref.kind != EVENTS.kind
+    ]  # Both Event API groups.
+    start = await checkpoint(harness.client, refs)
     request = {"metadata": {"annotations": {RECONCILE_REQUEST: "now"}}}
-    await stage.client.patch_merge(ZONES, request, namespace=stage.namespace, name=ZONE)
-    await stage.until_exists(
+    await harness.client.patch_merge(ZONES, request, namespace=harness.namespace, name=ZONE)
+    await harness.until_exists(
         ZONE_UNITS, ZONE, lambda obj: obj["metadata"].get("annotations", {}).get(RECONCILE_REQUEST) == "now"
     )
-    written = await writes_since(stage.client, start, SETTLED_S, stage.namespace)
-    assert written == {("Zone", ObjectKey(stage.namespace, ZONE)): 1, ("ZoneUnit", ObjectKey(stage.namespace, ZONE)): 1}
+    written = await writes_since(harness.client, start, SETTLED_S, harness.namespace)
+    assert written == {
+        ("Zone", ObjectKey(harness.namespace, ZONE)): 1,
+        ("ZoneUnit", ObjectKey(harness.namespace, ZONE)): 1,
+    }
 
 
 @pytest.mark.slow
-async def test_idle_controllers_write_nothing(client: Client, stage: Harness) -> None:
-    await stage.set_up(*MANY, *LARGE)
+async def test_idle_controllers_write_nothing(client: Client, harness: Harness) -> None:
+    await harness.set_up(*MANY, *LARGE)
     refs = await watchable_resources(client)
     await writes_since(client, await checkpoint(client, refs), SETTLED_S)
     start = await checkpoint(client, refs)

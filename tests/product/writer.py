@@ -73,58 +73,58 @@ def make_tracked_records(count: int) -> list[TrackedRecord]:
 class Writer:
     """A sequential writer with exclusive use of its records."""
 
-    def __init__(self, slots: list[TrackedRecord], seed: int) -> None:
+    def __init__(self, tracked: list[TrackedRecord], seed: int) -> None:
         self.acknowledged = 0
-        self._records = slots
+        self._records = tracked
         self._random = random.Random(seed)
 
-    async def run(self, stage: Harness) -> None:
+    async def run(self, harness: Harness) -> None:
         """Write until the API no longer answers."""
         try:
             while True:
-                await self._write(stage, self._random.choice(self._records))
+                await self._write(harness, self._random.choice(self._records))
         except RetryableError:
             return
 
-    async def _write(self, stage: Harness, slot: TrackedRecord) -> None:
-        if slot.state is None:
-            await self._attempt(slot, self._new(slot), lambda desired: _create(stage, desired))
+    async def _write(self, harness: Harness, record: TrackedRecord) -> None:
+        if record.state is None:
+            await self._attempt(record, self._new(record), lambda desired: _create(harness, desired))
         elif self._random.random() < DELETED_SHARE:
-            await self._attempt(slot, None, lambda _: _delete(stage, slot))
+            await self._attempt(record, None, lambda _: _delete(harness, record))
         else:
-            await self._attempt(slot, self._new(slot), lambda desired: _edit(stage, desired))
+            await self._attempt(record, self._new(record), lambda desired: _edit(harness, desired))
 
     async def _attempt(
-        self, slot: TrackedRecord, desired: Claim | None, write: Callable[[Any], Awaitable[bool]]
+        self, record: TrackedRecord, desired: Claim | None, write: Callable[[Any], Awaitable[bool]]
     ) -> None:
-        before = slot.state
-        slot.states = [before, desired]
-        slot.window.add(desired)
+        before = record.state
+        record.states = [before, desired]
+        record.window.add(desired)
         done = await write(desired)  # If this raises, both states remain possible.
-        slot.states = [desired if done else before]
+        record.states = [desired if done else before]
         self.acknowledged += done
 
-    def _new(self, slot: TrackedRecord) -> Claim:
+    def _new(self, record: TrackedRecord) -> Claim:
         number = self._random.randrange(2**32)
-        return claim(slot.owner, slot.type, VALUES[slot.type](number), ttl=1 + number % 1000)
+        return claim(record.owner, record.type, VALUES[record.type](number), ttl=1 + number % 1000)
 
 
-async def _create(stage: Harness, desired: Claim) -> bool:
+async def _create(harness: Harness, desired: Claim) -> bool:
     manifest = desired.manifest()
-    manifest["metadata"]["namespace"] = stage.namespace
+    manifest["metadata"]["namespace"] = harness.namespace
     try:
-        await stage.client.create(RECORD_SETS, manifest)
+        await harness.client.create(RECORD_SETS, manifest)
     except AlreadyExists:  # The previous object is still terminating.
         return False
     return True
 
 
-async def _edit(stage: Harness, desired: Claim) -> bool:
+async def _edit(harness: Harness, desired: Claim) -> bool:
     patch = {"spec": desired.manifest()["spec"]}
-    await stage.client.patch_merge(RECORD_SETS, patch, namespace=stage.namespace, name=desired.name)
+    await harness.client.patch_merge(RECORD_SETS, patch, namespace=harness.namespace, name=desired.name)
     return True
 
 
-async def _delete(stage: Harness, slot: TrackedRecord) -> bool:
-    await stage.delete(RECORD_SETS, slot.name)
+async def _delete(harness: Harness, record: TrackedRecord) -> bool:
+    await harness.delete(RECORD_SETS, record.name)
     return True

@@ -104,7 +104,7 @@ class Route53:
                 callback(operation in WRITES)
             return original(operation, *rest)
 
-        self._fake.handle = answer    # type: ignore[method-assign, assignment]  # The fake has no request hook.
+        self._fake.handle = answer  # type: ignore[method-assign, assignment]  # The fake has no request hook.
 
     def change_counts(self) -> Counter[Change]:
         return Counter(
@@ -152,7 +152,7 @@ class Cloudflare:
             self._done.update(("posts", each["name"], each["type"]) for each in body.get("posts") or ())
             return result
 
-        fake.state.batch = batch    # type: ignore[method-assign]  # The fake has no batch hook.
+        fake.state.batch = batch  # type: ignore[method-assign]  # The fake has no batch hook.
 
     @property
     def environment(self) -> dict[str, str]:

@@ -76,10 +76,10 @@ async def test_rolling_restart_loses_no_queries(tmp_path: Path) -> None:
         cluster.start_manager("first")
         namespace = f"test-{secrets.token_hex(4)}"
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
-        stage = Harness(client, cluster.server.dns, namespace, f"{namespace}.test")
+        harness = Harness(client, cluster.server.dns, namespace, f"{namespace}.test")
         each = claim("www", "A", "192.0.2.1")
-        await stage.set_up(each)
-        load = Load([cluster.server.dns, second.dns], f"www.{stage.domain}", each.records(stage.domain))
+        await harness.set_up(each)
+        load = Load([cluster.server.dns, second.dns], f"www.{harness.domain}", each.records(harness.domain))
         tasks = [asyncio.create_task(load.run(number % 2)) for number in range(CLIENTS)]
         for server in [cluster.server, second] * ROUNDS:
             await asyncio.to_thread(_replace, server)

@@ -34,11 +34,11 @@ class Scenario:
     cloud: Cloud
     cluster: Cluster
     client: Client
-    stage: Harness
+    harness: Harness
 
     @property
     def namespace(self) -> str:
-        return self.stage.namespace
+        return self.harness.namespace
 
     async def apply(self, *manifests: Object) -> None:
         for each in manifests:
@@ -49,7 +49,7 @@ class Scenario:
         await self.apply(*(self.cloud.address(each, address) for each in names))
 
     async def until_programmed(self, names: list[str]) -> None:
-        await self.stage.until_all_programmed(RECORD_SETS, names, limit_s=TAKEOVER_S)
+        await self.harness.until_all_programmed(RECORD_SETS, names, limit_s=TAKEOVER_S)
 
     def assert_nothing_was_done_twice(self) -> None:
         assert {what: times for what, times in self.cloud.change_counts().items() if times > 1} == {}
@@ -66,7 +66,7 @@ async def run_scenario(folder: Path, cloud: Cloud) -> AsyncIterator[Scenario]:
         await client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         scenario = Scenario(cloud, cluster, client, Harness(client, cluster.server.dns, namespace, cloud.domain))
         await scenario.apply(*cloud.claims())
-        await scenario.stage.until_programmed(ZONES, "zone")
+        await scenario.harness.until_programmed(ZONES, "zone")
         await asyncio.to_thread(cloud.add_foreign_record)
         yield scenario
         assert cluster.logged_errors() == ""

@@ -59,7 +59,7 @@ def _zone_with_a_page_lost() -> list[dict[str, Any]]:
     return [unit, snapshot, zone_class(), zone("page-lost.test"), WWW.manifest()]
 
 
-async def already_seeded(stage: Harness) -> None:
+async def already_seeded(harness: Harness) -> None:
     """Do nothing, because `seed_objects` has already created the objects."""
 
 

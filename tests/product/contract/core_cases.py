@@ -23,54 +23,54 @@ TOO_LONG = replace(WWW, owner=".".join(["x" * 60] * 4))
 NEVER = [{"rule": "self.metadata.name == ''", "message": "No."}]
 
 
-async def published(stage: Harness) -> None:
-    await stage.set_up(WWW)
+async def published(harness: Harness) -> None:
+    await harness.set_up(WWW)
 
 
-async def no_class(stage: Harness) -> None:
-    await stage.apply(zone(stage.domain))
-    await stage.apply(WWW.manifest())
+async def no_class(harness: Harness) -> None:
+    await harness.apply(zone(harness.domain))
+    await harness.apply(WWW.manifest())
 
 
-async def no_zone(stage: Harness) -> None:
-    await stage.apply(WWW.manifest())
+async def no_zone(harness: Harness) -> None:
+    await harness.apply(WWW.manifest())
 
 
-async def name_does_not_fit(stage: Harness) -> None:
+async def name_does_not_fit(harness: Harness) -> None:
     """Create the RecordSet before its Zone, so admission cannot check the full name's length."""
-    await stage.apply(TOO_LONG.manifest(name=WWW.name))
-    await stage.set_up()
+    await harness.apply(TOO_LONG.manifest(name=WWW.name))
+    await harness.set_up()
 
 
-async def class_deleted(stage: Harness) -> None:
-    await published(stage)
-    await stage.delete(ZONE_CLASSES, ZONE_CLASS)
+async def class_deleted(harness: Harness) -> None:
+    await published(harness)
+    await harness.delete(ZONE_CLASSES, ZONE_CLASS)
 
 
-async def class_with_foreign_provider(stage: Harness) -> None:
+async def class_with_foreign_provider(harness: Harness) -> None:
     """Create a ZoneClass that names the hosted controller but a different Provider."""
-    other = FakeProvider(stage)
+    other = FakeProvider(harness)
     await other.install()
     await other.apply_class(controllerName=CONTROLLER)
 
 
-async def class_with_a_server_twice(stage: Harness) -> None:
+async def class_with_a_server_twice(harness: Harness) -> None:
     servers = [{"name": "ns1.example.net"}] * 2
-    await stage.apply(zone_class(nameServers=servers))
+    await harness.apply(zone_class(nameServers=servers))
 
 
-async def class_of_another_namespace(stage: Harness) -> None:
-    neighbor = replace(stage, namespace=f"{stage.namespace}-beside")
+async def class_of_another_namespace(harness: Harness) -> None:
+    neighbor = replace(harness, namespace=f"{harness.namespace}-beside")
     await _create_namespace(neighbor)
     await neighbor.apply(zone_class())
-    manifest = zone(stage.domain)
+    manifest = zone(harness.domain)
     manifest["spec"]["zoneClassRef"]["namespace"] = neighbor.namespace
-    await stage.apply(manifest)
-    await stage.apply(WWW.manifest())
+    await harness.apply(manifest)
+    await harness.apply(WWW.manifest())
 
 
-async def rejected_class(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def rejected_class(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.install()
     await other.apply_class()
     await other.set_class_status("False", "DeniedByPolicy")
@@ -78,8 +78,8 @@ async def rejected_class(stage: Harness) -> None:
     await other.apply_record_set(WWW)
 
 
-async def pending_class(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def pending_class(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.install()
     await other.apply_class()
     await other.set_class_status("Unknown", "IdentityNotResolved")
@@ -87,129 +87,129 @@ async def pending_class(stage: Harness) -> None:
     await other.apply_record_set(WWW)
 
 
-async def zone_of_another_provider(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def zone_of_another_provider(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.install()
-    await stage.apply(zone_class())
+    await harness.apply(zone_class())
     await other.apply_zone()
 
 
-async def record_set_of_another_provider(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def record_set_of_another_provider(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.install()
-    await stage.set_up()
+    await harness.set_up()
     await other.apply_record_set(WWW)
 
 
-async def identity_becomes_required(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def identity_becomes_required(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.set_up()
     await other.install(version(identity=IDENTITY))
 
 
-async def provider_deleted(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def provider_deleted(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.set_up()
     await other.uninstall()
 
 
-async def type_support_removed(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def type_support_removed(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.set_up(WWW)
     await other.install(version(recordSet={"supportedTypes": ["TXT"]}))
 
 
-async def zones_get_a_rule(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def zones_get_a_rule(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.set_up()
     await other.install(version(zone={"validationRules": NEVER}))
 
 
-async def record_sets_get_a_rule(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def record_sets_get_a_rule(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.set_up(WWW)
     await other.install(version(recordSet={"supportedTypes": ["A"], "validationRules": NEVER}))
 
 
-async def zone_cannot_be_converted(stage: Harness) -> None:
-    await _adopt_a_zone(stage, {"cel": "{'adoption': {'mode': self.adoption.mode}}"})
+async def zone_cannot_be_converted(harness: Harness) -> None:
+    await _adopt_a_zone(harness, {"cel": "{'adoption': {'mode': self.adoption.mode}}"})
 
 
-async def zone_is_not_converted_now(stage: Harness) -> None:
-    await _adopt_a_zone(stage, {"webhook": UNREACHABLE})
+async def zone_is_not_converted_now(harness: Harness) -> None:
+    await _adopt_a_zone(harness, {"webhook": UNREACHABLE})
 
 
-async def record_set_cannot_be_converted(stage: Harness) -> None:
-    await _set_options(stage, {"cel": "{'options': {'mode': self.options.mode}}"})
+async def record_set_cannot_be_converted(harness: Harness) -> None:
+    await _set_options(harness, {"cel": "{'options': {'mode': self.options.mode}}"})
 
 
-async def record_set_is_not_converted_now(stage: Harness) -> None:
-    await _set_options(stage, {"webhook": UNREACHABLE})
+async def record_set_is_not_converted_now(harness: Harness) -> None:
+    await _set_options(harness, {"webhook": UNREACHABLE})
 
 
-async def zone_unit_domain_mismatch(stage: Harness) -> None:
-    await _create_zone_unit(stage, zone_unit_manifest(stage.namespace, domain="elsewhere.test"))
-    await stage.apply(zone_class())
-    await stage.apply(zone(stage.domain))
+async def zone_unit_domain_mismatch(harness: Harness) -> None:
+    await _create_zone_unit(harness, zone_unit_manifest(harness.namespace, domain="elsewhere.test"))
+    await harness.apply(zone_class())
+    await harness.apply(zone(harness.domain))
 
 
-async def zone_unit_part_missing(stage: Harness) -> None:
-    await _create_zone_unit(stage, zone_unit_manifest(stage.namespace, domain=stage.domain, parts=[1]))
-    await stage.apply(zone_class())
-    await stage.apply(zone(stage.domain))
+async def zone_unit_part_missing(harness: Harness) -> None:
+    await _create_zone_unit(harness, zone_unit_manifest(harness.namespace, domain=harness.domain, parts=[1]))
+    await harness.apply(zone_class())
+    await harness.apply(zone(harness.domain))
 
 
-async def owner_not_restored(stage: Harness) -> None:
+async def owner_not_restored(harness: Harness) -> None:
     await _create_zone_unit(
-        stage, zone_unit_manifest(stage.namespace, item(stage.namespace, "lost"), domain=stage.domain)
+        harness, zone_unit_manifest(harness.namespace, item(harness.namespace, "lost"), domain=harness.domain)
     )
-    await stage.apply(zone_class())
-    await stage.apply(zone(stage.domain))
-    await stage.until_programmed(ZONES, ZONE)
-    await stage.apply(WWW.manifest())
+    await harness.apply(zone_class())
+    await harness.apply(zone(harness.domain))
+    await harness.until_programmed(ZONES, ZONE)
+    await harness.apply(WWW.manifest())
 
 
-async def provider_status_missing(stage: Harness) -> None:
-    await FakeProvider(stage).set_up(WWW)
+async def provider_status_missing(harness: Harness) -> None:
+    await FakeProvider(harness).set_up(WWW)
 
 
-async def record_set_restored_without_grant(stage: Harness) -> None:
+async def record_set_restored_without_grant(harness: Harness) -> None:
     """Restore a ZoneUnit with an item that was never served and that the Zone no longer allows."""
-    neighbor = replace(stage, namespace=f"{stage.namespace}-beside")
+    neighbor = replace(harness, namespace=f"{harness.namespace}-beside")
     await _create_namespace(neighbor)
     manifest = WWW.manifest()
     manifest["spec"]["zoneRef"]["namespace"] = neighbor.namespace
-    await stage.apply(manifest)
+    await harness.apply(manifest)
     await _create_zone_unit(
         neighbor,
         zone_unit_manifest(
-            neighbor.namespace, {**item(stage.namespace, WWW.name), "allowed": False}, domain=stage.domain
+            neighbor.namespace, {**item(harness.namespace, WWW.name), "allowed": False}, domain=harness.domain
         ),
     )
     await neighbor.apply(zone_class())
-    await neighbor.apply(zone(stage.domain))
+    await neighbor.apply(zone(harness.domain))
 
 
-async def namespace_not_allowed(stage: Harness) -> None:
-    neighbor = replace(stage, namespace=f"{stage.namespace}-beside")
+async def namespace_not_allowed(harness: Harness) -> None:
+    neighbor = replace(harness, namespace=f"{harness.namespace}-beside")
     await _create_namespace(neighbor)
     await neighbor.apply(zone_class())
     grant = {
-        "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": stage.namespace}}},
+        "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": harness.namespace}}},
         "records": [{"name": {"pattern": ".*"}, "types": ["A"]}],
     }
-    open_zone = zone(stage.domain)
+    open_zone = zone(harness.domain)
     open_zone["spec"]["allowedRecordSets"] = [grant]
     await neighbor.apply(open_zone)
     manifest = WWW.manifest()
     manifest["spec"]["zoneRef"]["namespace"] = neighbor.namespace
-    await stage.apply(manifest)
-    await stage.until_programmed(RECORD_SETS, WWW.name)
-    await neighbor.apply(zone(stage.domain))
+    await harness.apply(manifest)
+    await harness.until_programmed(RECORD_SETS, WWW.name)
+    await neighbor.apply(zone(harness.domain))
 
 
-async def zone_unit_full(stage: Harness) -> None:
-    other = FakeProvider(stage)
+async def zone_unit_full(harness: Harness) -> None:
+    other = FakeProvider(harness)
     await other.install(
         version(recordSet={"supportedTypes": ["TXT"], "schemas": {"options": payload(blob={"type": "string"})}})
     )
@@ -218,37 +218,37 @@ async def zone_unit_full(stage: Harness) -> None:
     await other.apply_zone()
     for owner, size in (("www", 1), ("second", 600_000)):
         await other.apply_record_set(claim(owner, "TXT", "text"), options={"blob": "x" * size})
-    await stage.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 2)
+    await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 2)
     await other.apply_record_set(claim("www", "TXT", "text"), options={"blob": "x" * 1_000_000})
 
 
-async def record_set_conflict(stage: Harness) -> None:
-    await stage.set_up(WWW)
-    await stage.apply(CONFLICTING.manifest(name="rival"))
+async def record_set_conflict(harness: Harness) -> None:
+    await harness.set_up(WWW)
+    await harness.apply(CONFLICTING.manifest(name="contender"))
 
 
-async def domain_conflict(stage: Harness) -> None:
-    await stage.set_up()
-    await stage.apply(zone(stage.domain, name="second"))
-    await stage.apply(WWW.manifest(zone="second"))
+async def domain_conflict(harness: Harness) -> None:
+    await harness.set_up()
+    await harness.apply(zone(harness.domain, name="second"))
+    await harness.apply(WWW.manifest(zone="second"))
 
 
-async def server_without_address(stage: Harness) -> None:
-    await stage.apply(zone_class(nameServers=[{"name": f"ns1.{stage.domain}"}]))
-    await stage.apply(zone(stage.domain))
-    await stage.apply(WWW.manifest())
+async def server_without_address(harness: Harness) -> None:
+    await harness.apply(zone_class(nameServers=[{"name": f"ns1.{harness.domain}"}]))
+    await harness.apply(zone(harness.domain))
+    await harness.apply(WWW.manifest())
 
 
-async def servers_are_too_few(stage: Harness) -> None:
-    await stage.apply(zone_class(minReadyServers=2))
-    await stage.apply(zone(stage.domain))
-    await stage.apply(WWW.manifest())
+async def servers_are_too_few(harness: Harness) -> None:
+    await harness.apply(zone_class(minReadyServers=2))
+    await harness.apply(zone(harness.domain))
+    await harness.apply(WWW.manifest())
 
 
-async def zone_waits_for_its_records(stage: Harness) -> None:
-    await stage.set_up(WWW)
-    await stage.delete(ZONES, ZONE)
-    await stage.apply(claim("late", "A", "192.0.2.7").manifest())
+async def zone_waits_for_its_records(harness: Harness) -> None:
+    await harness.set_up(WWW)
+    await harness.delete(ZONES, ZONE)
+    await harness.apply(claim("late", "A", "192.0.2.7").manifest())
 
 
 CORE_CASES = [
@@ -313,7 +313,7 @@ CORE_CASES = [
         "RecordSet Programmed=False ProviderChangeDeferred",
     ),
     reason_case(zone_unit_full, "RecordSet Accepted=Unknown ReconcileError", RecordSet="www-txt"),
-    reason_case(record_set_conflict, "RecordSet Accepted=False RecordSetConflict", RecordSet="rival"),
+    reason_case(record_set_conflict, "RecordSet Accepted=False RecordSetConflict", RecordSet="contender"),
     reason_case(
         domain_conflict,
         "Zone Programmed=False ProviderConflict",
@@ -335,17 +335,17 @@ CORE_CASES = [
 ]
 
 
-async def _create_namespace(stage: Harness) -> None:
-    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": stage.namespace}}
-    await stage.client.create(NAMESPACES, namespace)
+async def _create_namespace(harness: Harness) -> None:
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": harness.namespace}}
+    await harness.client.create(NAMESPACES, namespace)
 
 
-async def _create_zone_unit(stage: Harness, unit: Object) -> None:
-    await stage.client.create(ZONE_UNITS, {**unit, "metadata": {"name": ZONE, "namespace": stage.namespace}})
+async def _create_zone_unit(harness: Harness, unit: Object) -> None:
+    await harness.client.create(ZONE_UNITS, {**unit, "metadata": {"name": ZONE, "namespace": harness.namespace}})
 
 
-async def _adopt_a_zone(stage: Harness, to_storage: Object) -> None:
-    other = FakeProvider(stage)
+async def _adopt_a_zone(harness: Harness, to_storage: Object) -> None:
+    other = FakeProvider(harness)
     await other.install(*texts_of_one_version("zone", "adoption", to_storage))
     await other.apply_class()
     await other.set_class_status()
@@ -353,8 +353,8 @@ async def _adopt_a_zone(stage: Harness, to_storage: Object) -> None:
     await other.apply_record_set(WWW)
 
 
-async def _set_options(stage: Harness, to_storage: Object) -> None:
-    other = FakeProvider(stage)
+async def _set_options(harness: Harness, to_storage: Object) -> None:
+    other = FakeProvider(harness)
     await other.install(*texts_of_one_version("recordSet", "options", to_storage))
     await other.apply_class()
     await other.set_class_status()

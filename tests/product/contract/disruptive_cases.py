@@ -13,34 +13,34 @@ from tests.product.contract.reason_case import WWW, reason_case
 from tests.product.harness import Harness
 
 
-async def hosted_provider_is_gone(stage: Harness) -> None:
-    await stage.set_up()
-    await stage.client.delete(PROVIDERS, name=PROVIDER["name"])
+async def hosted_provider_is_gone(harness: Harness) -> None:
+    await harness.set_up()
+    await harness.client.delete(PROVIDERS, name=PROVIDER["name"])
 
 
-async def hosted_provider_declares_an_identity(stage: Harness) -> None:
+async def hosted_provider_declares_an_identity(harness: Harness) -> None:
     """Make admission accept an identityRef, which the hosted controller does not support."""
     provider = _hosted_provider()
     provider["spec"]["versions"][0]["identity"] = IDENTITY
-    await stage.client.apply(PROVIDERS, provider, manager="dns-api-up", force=True)
+    await harness.client.apply(PROVIDERS, provider, manager="dns-api-up", force=True)
     named = zone_class()
     named["spec"]["identityRef"] = {"name": "account"}
-    await stage.apply(named)
+    await harness.apply(named)
 
 
-async def provider_is_back(stage: Harness) -> None:
-    await stage.client.apply(PROVIDERS, _hosted_provider(), manager="dns-api-up", force=True)
+async def provider_is_back(harness: Harness) -> None:
+    await harness.client.apply(PROVIDERS, _hosted_provider(), manager="dns-api-up", force=True)
 
 
-async def no_server_is_live(stage: Harness) -> None:
-    await _set_ready(stage, False)
-    await stage.apply(zone_class())
-    await stage.apply(zone(stage.domain))
-    await stage.apply(WWW.manifest())
+async def no_server_is_live(harness: Harness) -> None:
+    await _set_ready(harness, False)
+    await harness.apply(zone_class())
+    await harness.apply(zone(harness.domain))
+    await harness.apply(WWW.manifest())
 
 
-async def server_is_live(stage: Harness) -> None:
-    await _set_ready(stage, True)
+async def server_is_live(harness: Harness) -> None:
+    await _set_ready(harness, True)
 
 
 DISRUPTIVE_CASES = [
@@ -67,8 +67,8 @@ def _hosted_provider() -> dict[str, Any]:
     return dict(named[0])
 
 
-async def _set_ready(stage: Harness, ready: bool) -> None:
+async def _set_ready(harness: Harness, ready: bool) -> None:
     name, namespace = SERVER_SERVICE, SYSTEM_NAMESPACE
-    found = await stage.client.get(ENDPOINT_SLICES, name=name, namespace=namespace)
+    found = await harness.client.get(ENDPOINT_SLICES, name=name, namespace=namespace)
     endpoints = [{**each, "conditions": {"ready": ready}} for each in found["endpoints"]]
-    await stage.client.patch_merge(ENDPOINT_SLICES, {"endpoints": endpoints}, name=name, namespace=namespace)
+    await harness.client.patch_merge(ENDPOINT_SLICES, {"endpoints": endpoints}, name=name, namespace=namespace)

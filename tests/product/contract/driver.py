@@ -29,8 +29,8 @@ VALUES = 65536
 class Driver:
     """A product and its model. `rng` chooses the unspecified details of each operation."""
 
-    def __init__(self, world: InProcessProduct) -> None:
-        self.world = world
+    def __init__(self, instance: InProcessProduct) -> None:
+        self.instance = instance
         self.model = Model()
         self.rng = Random(0)
         self.operations = 0
@@ -40,10 +40,10 @@ class Driver:
 
     async def start(self) -> None:
         """Start with one ZoneClass and two Zones, one of which grants names to another namespace."""
-        await self.world.start()
+        await self.instance.start()
         for name in (OWNER, TEAM):
             manifest = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
-            await self.world.client.create(NAMESPACES, manifest)
+            await self.instance.client.create(NAMESPACES, manifest)
         await self.label_team(True)
         await self.set_class("All")
         await self.make_zone(ONE)
@@ -59,7 +59,7 @@ class Driver:
             return
         value = self.rng.randrange(VALUES)
         with suppress(AlreadyExists):  # The previous object is still terminating.
-            obj = await self.world.client.create(RECORD_SETS, _manifest(key, value))
+            obj = await self.instance.client.create(RECORD_SETS, _manifest(key, value))
             self.model.claims[key] = ClaimState(value, 1, obj["metadata"]["creationTimestamp"])
             self.model.owned.pop(key, None)
         await self._record_write()
@@ -72,20 +72,20 @@ class Driver:
         await self._record_write()
 
     async def delete_claim(self, key: Key) -> None:
-        await self.world.client.delete(RECORD_SETS, name=key.name, namespace=key.namespace)
+        await self.instance.client.delete(RECORD_SETS, name=key.name, namespace=key.namespace)
         self.model.claims[key].deleting = True
         await self._record_write()
 
     async def make_zone(self, name: str) -> None:
         with suppress(AlreadyExists):
-            await self.world.client.create(ZONES, self._zone_manifest(name))
+            await self.instance.client.create(ZONES, self._zone_manifest(name))
             self.model.zones[name] = False
             self.model.forget_zone(name)
         await self._record_write()
 
     async def delete_zone(self, name: str) -> None:
         with suppress(NotFound):
-            await self.world.client.delete(ZONES, name=name, namespace=HOMES[name])
+            await self.instance.client.delete(ZONES, name=name, namespace=HOMES[name])
             self.model.zones[name] = True
         await self._record_write()
 
@@ -109,31 +109,31 @@ class Driver:
         manifest = zone_class(ZONE_CLASS)
         manifest["metadata"]["namespace"] = OWNER
         manifest["spec"]["allowedZones"] = {"namespaces": {"from": namespaces}}
-        await self.world.client.apply(ZONE_CLASSES, manifest, manager="test", force=True)
+        await self.instance.client.apply(ZONE_CLASSES, manifest, manager="test", force=True)
         self.model.zone_class = namespaces
         await self._record_write()
 
     async def delete_class(self) -> None:
         with suppress(NotFound):
-            await self.world.client.delete(ZONE_CLASSES, name=ZONE_CLASS, namespace=OWNER)
+            await self.instance.client.delete(ZONE_CLASSES, name=ZONE_CLASS, namespace=OWNER)
         self.model.zone_class = None
         await self._record_write()
 
     # Processes
 
     async def kill_manager(self) -> None:
-        await self._do(self.world.kill_manager())
+        await self._do(self.instance.kill_manager())
 
     async def start_manager(self) -> None:
-        if not self.world.has_manager:
-            await self._do(self.world.start_manager())
+        if not self.instance.has_manager:
+            await self._do(self.instance.start_manager())
             self._attended = True
 
     async def stop_server(self) -> None:
-        await self._do(self.world.stop_server())
+        await self._do(self.instance.stop_server())
 
     async def start_server(self) -> None:
-        await self._do(self.world.start_server())
+        await self._do(self.instance.start_server())
 
     async def converge_and_pause(self) -> None:
         """Converge and stop the manager, so that the next one sees all later writes together."""
@@ -144,22 +144,22 @@ class Driver:
     async def converge(self) -> None:
         """Start all components and wait until the observed state is stable and matches the model."""
         self.model.unattended = not self._attended
-        await self.world.start_server()
-        await self.world.start_manager()
+        await self.instance.start_server()
+        await self.instance.start_manager()
         differences = ["no state was observed"]
         try:
             async with asyncio.timeout(LIMIT_S):
                 while differences:
                     await asyncio.sleep(POLL_S)
-                    writes = self.world.writes
-                    seen = await observe(self.world)
+                    writes = self.instance.writes
+                    seen = await observe(self.instance)
                     differences = list(self.model.differences(seen))
                     if not differences:
                         await asyncio.sleep(QUIET_S)
-                        differences = ["writes have not stopped"] if writes != self.world.writes else []
+                        differences = ["writes have not stopped"] if writes != self.instance.writes else []
         except TimeoutError:
             raise AssertionError("\n".join(differences)) from None
-        wrong = await wrong_answers(self.world, self.model, seen)
+        wrong = await wrong_answers(self.instance, self.model, seen)
         assert not wrong, "\n".join(wrong)
         self.model.checkpoint(seen)
         self._attended = True
@@ -201,10 +201,10 @@ class Driver:
 
     async def _mutate_revoked(self, key: Key) -> None:
         """Run random operations involving a RecordSet whose grant was revoked."""
-        rival = self.rng.choice([each for each in _keys(ONE, key.label) if each.conflicts_with(key)])
+        contender = self.rng.choice([each for each in _keys(ONE, key.label) if each.conflicts_with(key)])
         actions: dict[str, Callable[[], Awaitable[None]]] = {
             "edit": lambda: self.edit_claim(key),
-            "rival": lambda: self.make_claim(rival),
+            "contender": lambda: self.make_claim(contender),
             "settle": self.converge,
             "class": self.delete_class,
             "delete": lambda: self.delete_claim(key),
@@ -266,7 +266,7 @@ class Driver:
         await asyncio.sleep(self.rng.choice(PAUSES_S))
 
     async def _patch(self, ref: ResourceRef, namespace: str, name: str, patch: dict[str, Any]) -> Object:
-        return await self.world.client.patch_merge(ref, patch, name=name, namespace=namespace)
+        return await self.instance.client.patch_merge(ref, patch, name=name, namespace=namespace)
 
     def _zone_manifest(self, name: str) -> Object:
         found = zone(domain_of(name), name)

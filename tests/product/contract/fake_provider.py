@@ -17,7 +17,7 @@ TYPES = ["A", "TXT"]
 IDENTITY = {"resource": {"group": "contract.test", "kind": "Account"}}
 BUNDLE = base64.b64encode(b"-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n").decode()
 UNREACHABLE = {
-    "clientConfig": {"service": {"namespace": "contract-test", "name": "nobody"}, "caBundle": BUNDLE},
+    "clientConfig": {"service": {"namespace": "contract-test", "name": "missing"}, "caBundle": BUNDLE},
     "timeoutSeconds": 1,
 }
 
@@ -48,39 +48,42 @@ def texts_of_one_version(kind: str, field: str, to_storage: Object) -> list[Obje
 class FakeProvider:
     """A Provider private to one test."""
 
-    stage: Harness
+    harness: Harness
 
     @property
     def name(self) -> str:
-        return f"{self.stage.namespace}.contract.test"
+        return f"{self.harness.namespace}.contract.test"
 
     async def install(self, *versions: Object) -> None:
         """Apply the Provider, by default with one minimal version."""
         spec = {"display": {"name": "Contract"}, "versions": list(versions or [version()])}
         obj = {"apiVersion": PROVIDERS.api_version, "kind": "Provider", "metadata": {"name": self.name}, "spec": spec}
-        await self.stage.client.apply(PROVIDERS, obj, manager="test", force=True)
+        await self.harness.client.apply(PROVIDERS, obj, manager="test", force=True)
 
     async def uninstall(self) -> None:
-        await self.stage.client.delete(PROVIDERS, name=self.name)
+        await self.harness.client.delete(PROVIDERS, name=self.name)
 
     async def apply_class(self, **spec: Any) -> None:
         own = {"provider": self._ref(), "controllerName": f"{self.name}/controller"}
-        await self.stage.apply(manifest("ZoneClass", ZONE_CLASS, {**own, **spec}))
+        await self.harness.apply(manifest("ZoneClass", ZONE_CLASS, {**own, **spec}))
 
     async def apply_zone(self, **spec: Any) -> None:
-        own = {"domainName": self.stage.domain, "zoneClassRef": {"name": ZONE_CLASS}, "provider": self._ref()}
-        await self.stage.apply(manifest("Zone", ZONE, {**own, **spec}))
+        own = {"domainName": self.harness.domain, "zoneClassRef": {"name": ZONE_CLASS}, "provider": self._ref()}
+        await self.harness.apply(manifest("Zone", ZONE, {**own, **spec}))
 
     async def apply_record_set(self, each: Claim, **spec: Any) -> None:
         found = each.manifest()
         found["spec"] |= {"provider": self._ref(), **spec}
-        await self.stage.apply(found)
+        await self.harness.apply(found)
 
     async def set_class_status(self, status: str = "True", reason: str = "Accepted") -> None:
         """Set the ZoneClass's Accepted condition."""
-        found = await self.stage.until_exists(ZONE_CLASSES, ZONE_CLASS, lambda _: True)
+        found = await self.harness.until_exists(ZONE_CLASSES, ZONE_CLASS, lambda _: True)
         generation = found["metadata"]["generation"]
-        reported = {"observedGeneration": generation, "conditions": _conditions([("Accepted", status, reason)], generation)}
+        reported = {
+            "observedGeneration": generation,
+            "conditions": _conditions([("Accepted", status, reason)], generation),
+        }
         await self._write(ZONE_CLASSES, ZONE_CLASS, reported)
 
     async def set_up(self, *claims: Claim) -> None:
@@ -91,13 +94,13 @@ class FakeProvider:
         await self.apply_zone()
         for each in claims:
             await self.apply_record_set(each)
-        await self.stage.until_exists(ZONE_UNITS, ZONE, lambda unit: len(_items(unit)) == len(claims))
+        await self.harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(_items(unit)) == len(claims))
 
     async def write_status(
         self, zone: Iterable[ReportedConditions] = (), records: Iterable[ReportedConditions] = ()
     ) -> None:
         """Write conditions for the zone and for every record set to the ZoneUnit status."""
-        unit = await self.stage.until_exists(ZONE_UNITS, ZONE, lambda _: True)
+        unit = await self.harness.until_exists(ZONE_UNITS, ZONE, lambda _: True)
         results = [
             {
                 "recordSetNamespace": item["recordSetNamespace"],
@@ -118,8 +121,8 @@ class FakeProvider:
         return {"name": self.name, "version": "v1"}
 
     async def _write(self, ref: Any, name: str, status: Object) -> None:
-        await self.stage.client.patch_merge(
-            ref, {"status": status}, namespace=self.stage.namespace, name=name, subresource="status"
+        await self.harness.client.patch_merge(
+            ref, {"status": status}, namespace=self.harness.namespace, name=name, subresource="status"
         )
 
 

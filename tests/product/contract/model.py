@@ -228,8 +228,8 @@ class Model:
         if not self.is_granted(key):
             return "False", "NotAllowedByZone"
         if item is None:
-            rivals = [other for other in seen.items if other.conflicts_with(key)]
-            return ("False", "RecordSetConflict") if rivals else ("False", "<no conflict: should own the name>")
+            contenders = [other for other in seen.items if other.conflicts_with(key)]
+            return ("False", "RecordSetConflict") if contenders else ("False", "<no conflict: should own the name>")
         return provider_status
 
     def _programmed(self, key: Key, seen: ObservedState) -> Status | None:

@@ -39,11 +39,11 @@ def claim_of(key: Key, value: int) -> Claim:
     return claim(key.label, "CNAME", f"target-{value}.example.net")
 
 
-async def observe(world: InProcessProduct) -> ObservedState:
-    zones = {obj["metadata"]["name"]: _conditions(obj) for obj in (await world.client.list(ZONES)).items}
-    claims = {_key(obj["metadata"]): _conditions(obj) for obj in (await world.client.list(RECORD_SETS)).items}
+async def observe(instance: InProcessProduct) -> ObservedState:
+    zones = {obj["metadata"]["name"]: _conditions(obj) for obj in (await instance.client.list(ZONES)).items}
+    claims = {_key(obj["metadata"]): _conditions(obj) for obj in (await instance.client.list(RECORD_SETS)).items}
     items: dict[Key, ObservedItem] = {}
-    for unit in (await world.client.list(ZONE_UNITS)).items:
+    for unit in (await instance.client.list(ZONE_UNITS)).items:
         for each in unit["spec"].get("recordSets", ()):
             key = KEYS[each["recordSetNamespace"], each["recordSetName"]]
             assert key not in items, f"{key} appears twice in the ZoneUnit"
@@ -56,7 +56,7 @@ async def observe(world: InProcessProduct) -> ObservedState:
     return ObservedState(zones, claims, items)
 
 
-async def wrong_answers(world: InProcessProduct, model: Model, seen: ObservedState) -> list[str]:
+async def wrong_answers(instance: InProcessProduct, model: Model, seen: ObservedState) -> list[str]:
     """Query every name and type in the accepted zones and describe the incorrect answers."""
     return [
         wrong
@@ -64,14 +64,14 @@ async def wrong_answers(world: InProcessProduct, model: Model, seen: ObservedSta
         if model.is_open(zone)
         for label in LABELS
         for kind in TYPES
-        for wrong in await _wrong_answer(world, model, seen, zone, label, kind)
+        for wrong in await _wrong_answer(instance, model, seen, zone, label, kind)
     ]
 
 
 async def _wrong_answer(
-    world: InProcessProduct, model: Model, seen: ObservedState, zone: str, label: str, kind: str
+    instance: InProcessProduct, model: Model, seen: ObservedState, zone: str, label: str, kind: str
 ) -> Iterator[str]:
-    reply = await asyncio.to_thread(world.target.query, f"{label}.{domain_of(zone)}", kind)
+    reply = await asyncio.to_thread(instance.target.query, f"{label}.{domain_of(zone)}", kind)
     answer = {record for record in records(reply.answer) if record[0].startswith(f"{label}.")}
     owner = next((key for key in seen.items if (key.zone, key.label, key.type) in _answering(zone, label, kind)), None)
     possible = [set[Record]()] if owner is None else list(_possible(model, seen, owner))

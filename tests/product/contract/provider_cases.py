@@ -50,8 +50,8 @@ PROVIDER_ONLY_REASONS: dict[Combination, str] = {
 def _reported_case(combination: Combination) -> ReasonCase:
     kind, condition, status, reason = combination
 
-    async def by_another_provider(stage: Harness) -> None:
-        other = FakeProvider(stage)
+    async def by_another_provider(harness: Harness) -> None:
+        other = FakeProvider(harness)
         if kind == "ZoneClass":
             await other.install()
             await other.apply_class()
@@ -60,7 +60,9 @@ def _reported_case(combination: Combination) -> ReasonCase:
         await other.set_up(WWW)
         healthy = [("Accepted", "True", "Accepted"), ("Programmed", "True", "Programmed")]
         own = [(condition, status, reason) if each[0] == condition else each for each in healthy]
-        await other.write_status(zone=own if kind == "Zone" else healthy, records=own if kind == "RecordSet" else healthy)
+        await other.write_status(
+            zone=own if kind == "Zone" else healthy, records=own if kind == "RecordSet" else healthy
+        )
 
     return ReasonCase(by_another_provider, (combination,))
 

@@ -30,17 +30,17 @@ class ReasonCase:
     undo: Steps | None = None
     """Steps that restore shared state afterwards."""
 
-    async def run(self, stage: Harness) -> None:
+    async def run(self, harness: Harness) -> None:
         """Run the steps and wait for the expected conditions."""
-        target = replace(stage, namespace=self.namespace or stage.namespace)
+        target = replace(harness, namespace=self.namespace or harness.namespace)
         try:
-            await self.steps(stage)
+            await self.steps(harness)
             for kind, condition, status, reason in self.expected:
                 ref, usual = OBJECTS[kind]
                 await target.until_condition(ref, self.names.get(kind, usual), condition, status, reason)
         finally:
             if self.undo is not None:
-                await self.undo(stage)
+                await self.undo(harness)
 
 
 def reason_case(

@@ -33,97 +33,95 @@ RECREATED = replace(WWW, values=("192.0.2.99",))
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[InProcessProduct]:
-    world = InProcessProduct(tmp_path)
-    await world.start()
-    yield world
-    await world.stop()
+async def instance(tmp_path: Path) -> AsyncIterator[InProcessProduct]:
+    instance = InProcessProduct(tmp_path)
+    await instance.start()
+    yield instance
+    await instance.stop()
 
 
-async def harness_for(world: InProcessProduct, **labels: str) -> Harness:
+async def harness_for(instance: InProcessProduct, **labels: str) -> Harness:
     name = f"adverse-{secrets.token_hex(4)}"
     metadata = {"name": name, "labels": labels}
-    await world.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-    return Harness(world.client, world.target, name, f"{name}.test")
+    await instance.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+    return Harness(instance.client, instance.target, name, f"{name}.test")
 
 
-async def force_recreate(stage: Harness, other: FakeProvider) -> None:
+async def force_recreate(harness: Harness, other: FakeProvider) -> None:
     """Delete the RecordSet, remove its finalizer manually and create it again."""
-    await stage.delete(RECORD_SETS, WWW.name)
-    await stage.client.patch_merge(
-        RECORD_SETS, {"metadata": {"finalizers": None}}, name=WWW.name, namespace=stage.namespace
+    await harness.delete(RECORD_SETS, WWW.name)
+    await harness.client.patch_merge(
+        RECORD_SETS, {"metadata": {"finalizers": None}}, name=WWW.name, namespace=harness.namespace
     )
     await other.apply_record_set(RECREATED)
 
 
 def has_condition(kind: str, status: str) -> Any:
-    def holds(obj: Object | None) -> bool:
+    def predicate(obj: Object | None) -> bool:
         found = condition(obj, kind) if obj is not None else None
         return found is not None and found["status"] == status
 
-    return holds
+    return predicate
 
 
 @pytest.mark.parametrize("restarted", [False, True])
-async def test_recreated_record_set_waits_for_new_provider_status(
-    world: InProcessProduct, restarted: bool
-) -> None:
-    stage = await harness_for(world)
-    other = FakeProvider(stage)
+async def test_recreated_record_set_waits_for_new_provider_status(instance: InProcessProduct, restarted: bool) -> None:
+    harness = await harness_for(instance)
+    other = FakeProvider(harness)
     await other.set_up(WWW)
     await other.write_status(GOOD, GOOD)
-    await stage.until_programmed(RECORD_SETS, WWW.name)
+    await harness.until_programmed(RECORD_SETS, WWW.name)
     if restarted:
-        await world.kill_manager()
-    await force_recreate(stage, other)
-    await world.start_manager()
-    await stage.until(RECORD_SETS, WWW.name, has_condition("Programmed", "Unknown"))
-    unit = await stage.find(ZONE_UNITS, ZONE)
+        await instance.kill_manager()
+    await force_recreate(harness, other)
+    await instance.start_manager()
+    await harness.until(RECORD_SETS, WWW.name, has_condition("Programmed", "Unknown"))
+    unit = await harness.find(ZONE_UNITS, ZONE)
     assert unit is not None
     assert unit["spec"]["recordSets"][0]["a"] == {"addresses": ["192.0.2.99"]}
-    await world.kill_manager()
-    await world.start_manager()
-    assert has_condition("Programmed", "Unknown")(await stage.find(RECORD_SETS, WWW.name))
+    await instance.kill_manager()
+    await instance.start_manager()
+    assert has_condition("Programmed", "Unknown")(await harness.find(RECORD_SETS, WWW.name))
     await other.write_status(GOOD, GOOD)
-    await stage.until_programmed(RECORD_SETS, WWW.name)
+    await harness.until_programmed(RECORD_SETS, WWW.name)
 
 
-async def test_deleting_zone_keeps_zone_unit_of_a_different_domain(world: InProcessProduct) -> None:
-    stage = await harness_for(world)
-    unit = zone_unit_manifest(stage.namespace, item(stage.namespace, "lost"), domain="elsewhere.test")
-    await world.client.create(ZONE_UNITS, {**unit, "metadata": {"name": ZONE, "namespace": stage.namespace}})
-    await stage.apply(zone_class())
-    await stage.apply(zone(stage.domain))
-    await stage.until_condition(ZONES, ZONE, "Accepted", "False", "ManagedResourceMismatch")
-    await stage.delete(ZONES, ZONE)
-    await stage.until_deleted(ZONES, ZONE)
-    kept = await stage.find(ZONE_UNITS, ZONE)
+async def test_deleting_zone_keeps_zone_unit_of_a_different_domain(instance: InProcessProduct) -> None:
+    harness = await harness_for(instance)
+    unit = zone_unit_manifest(harness.namespace, item(harness.namespace, "lost"), domain="elsewhere.test")
+    await instance.client.create(ZONE_UNITS, {**unit, "metadata": {"name": ZONE, "namespace": harness.namespace}})
+    await harness.apply(zone_class())
+    await harness.apply(zone(harness.domain))
+    await harness.until_condition(ZONES, ZONE, "Accepted", "False", "ManagedResourceMismatch")
+    await harness.delete(ZONES, ZONE)
+    await harness.until_deleted(ZONES, ZONE)
+    kept = await harness.find(ZONE_UNITS, ZONE)
     assert kept is not None
     assert "deletionTimestamp" not in kept["metadata"]
     assert [each["recordSetName"] for each in kept["spec"]["recordSets"]] == ["lost"]
-    await stage.apply(zone("elsewhere.test"))
-    await stage.until_programmed(ZONES, ZONE)
+    await harness.apply(zone("elsewhere.test"))
+    await harness.until_programmed(ZONES, ZONE)
 
 
-async def test_record_set_is_rejected_while_zone_is_terminating(world: InProcessProduct) -> None:
-    stage = await harness_for(world)
-    other = FakeProvider(stage)
+async def test_record_set_is_rejected_while_zone_is_terminating(instance: InProcessProduct) -> None:
+    harness = await harness_for(instance)
+    other = FakeProvider(harness)
     await other.set_up()
     held = {"metadata": {"finalizers": [CORE_FINALIZER, PROVIDER_FINALIZER]}}
-    await world.client.patch_merge(ZONE_UNITS, held, name=ZONE, namespace=stage.namespace)
-    await stage.delete(ZONES, ZONE)
-    await stage.until_exists(ZONE_UNITS, ZONE, lambda unit: "deletionTimestamp" in unit["metadata"])
+    await instance.client.patch_merge(ZONE_UNITS, held, name=ZONE, namespace=harness.namespace)
+    await harness.delete(ZONES, ZONE)
+    await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: "deletionTimestamp" in unit["metadata"])
     await other.apply_record_set(WWW)
-    await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "False", "ZoneNotAccepted")
+    await harness.until_condition(RECORD_SETS, WWW.name, "Accepted", "False", "ZoneNotAccepted")
     cleaned = {"metadata": {"finalizers": [CORE_FINALIZER]}}
-    await world.client.patch_merge(ZONE_UNITS, cleaned, name=ZONE, namespace=stage.namespace)
-    await stage.until_deleted(ZONES, ZONE)
-    await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
+    await instance.client.patch_merge(ZONE_UNITS, cleaned, name=ZONE, namespace=harness.namespace)
+    await harness.until_deleted(ZONES, ZONE)
+    await harness.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
 
 
-async def test_record_sets_invalid_for_zone_unit_do_not_block_others(world: InProcessProduct) -> None:
-    stage = await harness_for(world)
-    other = FakeProvider(stage)
+async def test_record_sets_invalid_for_zone_unit_do_not_block_others(instance: InProcessProduct) -> None:
+    harness = await harness_for(instance)
+    other = FakeProvider(harness)
     toggles = [{"name": f"require-{kind}", "when": "true"} for kind in ("a-addresses", "txt-values")]
     await other.install(version(recordSet={"supportedTypes": ["A", "TXT"], "disableValidations": toggles}))
     await other.apply_class()
@@ -139,45 +137,45 @@ async def test_record_sets_invalid_for_zone_unit_do_not_block_others(world: InPr
         await other.apply_record_set(claim(f"bad-{number}", "A", "192.0.2.1"), **body)
     await other.apply_record_set(claim("empty", "A", "192.0.2.1"), a={"addresses": []})
     await other.apply_record_set(WWW)
-    unit = await stage.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 2)
+    unit = await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 2)
     assert {each["name"]: each.get("a") for each in unit["spec"]["recordSets"]} == {
         "empty": None,
         "www": {"addresses": ["192.0.2.1"]},
     }
     for number in range(len(bodies)):
-        await stage.until_condition(RECORD_SETS, f"bad-{number}-a", "Accepted", "False", "InvalidProviderPayload")
-    for name in await stage.names(RECORD_SETS):
-        await stage.delete(RECORD_SETS, name)
+        await harness.until_condition(RECORD_SETS, f"bad-{number}-a", "Accepted", "False", "InvalidProviderPayload")
+    for name in await harness.names(RECORD_SETS):
+        await harness.delete(RECORD_SETS, name)
     await other.write_status(GOOD)  # Report no record conditions.
-    await stage.until_deleted(RECORD_SETS, "bad-0-a")
+    await harness.until_deleted(RECORD_SETS, "bad-0-a")
 
 
-async def test_zone_class_status_change_triggers_zone_reconcile(world: InProcessProduct) -> None:
+async def test_zone_class_status_change_triggers_zone_reconcile(instance: InProcessProduct) -> None:
     """No provider controller runs, so the ZoneClass event is the only trigger."""
-    stage = await harness_for(world)
-    other = FakeProvider(stage)
+    harness = await harness_for(instance)
+    other = FakeProvider(harness)
     await other.set_up(WWW)
     await other.set_class_status("False", "DeniedByPolicy")
-    await stage.until_condition(ZONES, ZONE, "Accepted", "False", "ZoneClassNotAccepted")
+    await harness.until_condition(ZONES, ZONE, "Accepted", "False", "ZoneClassNotAccepted")
     await other.set_class_status()
-    await stage.until_condition(ZONES, ZONE, "Accepted", "Unknown", "Reconciling")
-    await stage.delete(ZONE_CLASSES, ZONE_CLASS)
-    await stage.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
+    await harness.until_condition(ZONES, ZONE, "Accepted", "Unknown", "Reconciling")
+    await harness.delete(ZONE_CLASSES, ZONE_CLASS)
+    await harness.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
 
 
-async def test_zone_unit_domain_and_class_are_immutable(world: InProcessProduct) -> None:
-    stage = await harness_for(world)
-    await stage.set_up(WWW)
-    elsewhere = {"namespace": stage.namespace, "name": "elsewhere"}
+async def test_zone_unit_domain_and_class_are_immutable(instance: InProcessProduct) -> None:
+    harness = await harness_for(instance)
+    await harness.set_up(WWW)
+    elsewhere = {"namespace": harness.namespace, "name": "elsewhere"}
     for spec in ({"zone": {"domainName": "elsewhere.test"}}, {"zone": {"zoneClassRef": elsewhere}}):
         with pytest.raises(Invalid, match="immutable"):
-            await world.client.patch_merge(ZONE_UNITS, {"spec": spec}, name=ZONE, namespace=stage.namespace)
-    assert await asyncio.to_thread(stage.answer, "www", "A") == WWW.records(stage.domain)
+            await instance.client.patch_merge(ZONE_UNITS, {"spec": spec}, name=ZONE, namespace=harness.namespace)
+    assert await asyncio.to_thread(harness.answer, "www", "A") == WWW.records(harness.domain)
 
 
-async def test_undeclared_provider_reason_is_reported_as_reconcile_error(world: InProcessProduct) -> None:
-    stage = await harness_for(world)
-    other = FakeProvider(stage)
+async def test_undeclared_provider_reason_is_reported_as_reconcile_error(instance: InProcessProduct) -> None:
+    harness = await harness_for(instance)
+    other = FakeProvider(harness)
     own = {"conditionType": "Programmed", "status": "False", "reason": "QuotaIsUsedUp", "description": "No more."}
     types = ["A", "TXT"]
     await other.install(version(recordSet={"supportedTypes": types, "additionalConditionReasons": [own]}))
@@ -185,13 +183,13 @@ async def test_undeclared_provider_reason_is_reported_as_reconcile_error(world: 
     await other.set_class_status()
     await other.apply_zone()
     await other.apply_record_set(WWW)
-    await stage.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 1)
-    await world.kill_manager()
+    await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 1)
+    await instance.kill_manager()
     await other.write_status(GOOD, [("Accepted", "True", "Accepted"), ("Programmed", "False", "QuotaIsUsedUp")])
     await other.install()
-    await world.start_manager()
-    found = await stage.until_condition(RECORD_SETS, WWW.name, "Programmed", "Unknown", "ReconcileError")
+    await instance.start_manager()
+    found = await harness.until_condition(RECORD_SETS, WWW.name, "Programmed", "Unknown", "ReconcileError")
     assert found["message"].startswith("Cannot report the provider's reason QuotaIsUsedUp: ")
-    await stage.until_condition(RECORD_SETS, WWW.name, "Accepted", "True", "Accepted")
+    await harness.until_condition(RECORD_SETS, WWW.name, "Accepted", "True", "Accepted")
     await other.write_status(GOOD, GOOD)
-    await stage.until_programmed(RECORD_SETS, WWW.name)
+    await harness.until_programmed(RECORD_SETS, WWW.name)

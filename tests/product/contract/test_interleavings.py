@@ -53,7 +53,7 @@ class Interleavings(RuleBasedStateMachine):
             self.run(self.driver.converge())
             self.operations.append(self.driver.operations)
         finally:
-            self.run(self.driver.world.stop())
+            self.run(self.driver.instance.stop())
             self.runner.close()
             self.folder.cleanup()
 

@@ -38,7 +38,9 @@ def outcomes(product: Product) -> dict[tuple[str, ...], str]:
 
 
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
-def test_every_apply_order_produces_the_same_zone_unit(outcomes: dict[tuple[str, ...], str], order: tuple[str, ...]) -> None:
+def test_every_apply_order_produces_the_same_zone_unit(
+    outcomes: dict[tuple[str, ...], str], order: tuple[str, ...]
+) -> None:
     assert outcomes[order] == ""
 
 
@@ -51,8 +53,8 @@ async def _outcome(product: Product, client: Client, order: tuple[str, ...]) -> 
 
 
 async def _apply_in(product: Product, client: Client, order: tuple[str, ...]) -> None:
-    stage = await new_harness(product, client)
-    other = FakeProvider(stage)
+    harness = await new_harness(product, client)
+    other = FakeProvider(harness)
 
     async def records() -> None:
         for each in (WWW, TEXT):
@@ -71,10 +73,10 @@ async def _apply_in(product: Product, client: Client, order: tuple[str, ...]) ->
     for kind in (*order[provider_at:], *order[:provider_at]):
         await actions[kind]()
     await other.set_class_status()
-    unit = await stage.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
+    unit = await harness.until_exists(ZONE_UNITS, ZONE, lambda obj: len(obj["spec"].get("recordSets", ())) == 2)
     items = unit["spec"]["recordSets"]
     assert [(each["recordSetName"], each["observedGeneration"]) for each in items] == [("text-txt", 1), ("www-a", 1)]
     await other.write_status(SERVED, SERVED)
-    await stage.until_programmed(ZONES, ZONE)
+    await harness.until_programmed(ZONES, ZONE)
     for each in (WWW, TEXT):
-        await stage.until_programmed(RECORD_SETS, each.name)
+        await harness.until_programmed(RECORD_SETS, each.name)

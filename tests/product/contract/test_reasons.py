@@ -49,7 +49,7 @@ async def _run_all(product: Product) -> dict[int, str]:
         async with gate:
             try:
                 await ALL_CASES[number].run(await new_harness(product, client))
-            except Exception:    # noqa: BLE001 - reported by the test for this case
+            except Exception:  # noqa: BLE001 - reported by the test for this case
                 found[number] = traceback.format_exc()
 
     async with connect(product.kubeconfig) as client:

@@ -57,56 +57,56 @@ def _claim(number: int) -> Claim:
     ("count", "parts", "pages"), [(COUNT, 4, 2), pytest.param(20_000, 14, 4, marks=pytest.mark.endurance)]
 )
 async def test_large_zone_is_programmed_and_edits_write_few_objects(
-    fragile: Product, count: int, parts: int, pages: int
+    own_product: Product, count: int, parts: int, pages: int
 ) -> None:
-    async with connect(fragile.kubeconfig) as client:
-        stage = await new_harness(fragile, client)
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
         every = claims(count)
-        await _publish(stage, every)
-        print(f"{count} record sets: {_memory_mb(fragile)} MB")
-        assert _memory_mb(fragile) < MEMORY_LIMIT_MB
+        await _publish(harness, every)
+        print(f"{count} record sets: {_memory_mb(own_product)} MB")
+        assert _memory_mb(own_product) < MEMORY_LIMIT_MB
         for ref in ALL_RESOURCES:
-            assert await _largest_bytes(stage, ref) < OBJECT_LIMIT_BYTES
-        assert len(await stage.names(ZONE_UNITS)) >= parts
-        assert len(await stage.names(HOSTED_ZONES)) > pages
-        stage.assert_answered(every[:: count // 50])
+            assert await _largest_bytes(harness, ref) < OBJECT_LIMIT_BYTES
+        assert len(await harness.names(ZONE_UNITS)) >= parts
+        assert len(await harness.names(HOSTED_ZONES)) > pages
+        harness.assert_answered(every[:: count // 50])
 
         await _until_idle(client)
         for number in (0, count // 2, count - 1):
-            await _assert_minimal_writes(stage, _edited(every[number]))
+            await _assert_minimal_writes(harness, _edited(every[number]))
         await _assert_idle(client)
 
 
-async def _publish(stage: Harness, every: list[Claim]) -> None:
+async def _publish(harness: Harness, every: list[Claim]) -> None:
     """Create a zone and its RecordSets with concurrent writers."""
-    await stage.apply(zone_class())
-    await stage.apply(zone(stage.domain))
+    await harness.apply(zone_class())
+    await harness.apply(zone(harness.domain))
     remaining = iter(every)
 
     async def write() -> None:
         for each in remaining:
             manifest = each.manifest()
-            manifest["metadata"]["namespace"] = stage.namespace
-            await stage.client.create(RECORD_SETS, manifest)
+            manifest["metadata"]["namespace"] = harness.namespace
+            await harness.client.create(RECORD_SETS, manifest)
 
     async with asyncio.TaskGroup() as writers:
         for _ in range(WRITERS):
             writers.create_task(write())
-    await stage.until_all_programmed(RECORD_SETS, (each.name for each in every), LIMIT_S)
-    await stage.until_all_programmed(ZONES, [ZONE])
+    await harness.until_all_programmed(RECORD_SETS, (each.name for each in every), LIMIT_S)
+    await harness.until_all_programmed(ZONES, [ZONE])
 
 
-async def _assert_minimal_writes(stage: Harness, edited: Claim) -> None:
+async def _assert_minimal_writes(harness: Harness, edited: Claim) -> None:
     """Assert that an edit writes only its RecordSet, one ZoneUnit part, the manifest and one page."""
-    before = await _versions(stage.client)
-    await stage.publish(edited)
-    stage.assert_answered([edited])
-    await _until_idle(stage.client)
-    after = await _versions(stage.client)
+    before = await _versions(harness.client)
+    await harness.publish(edited)
+    harness.assert_answered([edited])
+    await _until_idle(harness.client)
+    after = await _versions(harness.client)
     written = {each for each in before.keys() | after.keys() if before.get(each) != after.get(each)}
     kinds = Counter(kind for kind, _ in written)
-    snapshot = ("HostedZone", ObjectKey(stage.namespace, ZONE))
-    assert written >= {("RecordSet", ObjectKey(stage.namespace, edited.name)), snapshot}
+    snapshot = ("HostedZone", ObjectKey(harness.namespace, ZONE))
+    assert written >= {("RecordSet", ObjectKey(harness.namespace, edited.name)), snapshot}
     assert kinds == {"RecordSet": 1, "ZoneUnit": 1, "HostedZone": 3}, written
     created, deleted = after.keys() - before.keys(), before.keys() - after.keys()
     assert [kind for kind, _ in created | deleted] == ["HostedZone"] * 2, "exactly one page must be replaced"
@@ -151,8 +151,8 @@ async def _all_but_events(client: Client) -> list[ResourceRef]:
     return [ref for ref in await watchable_resources(client) if ref.kind != EVENTS.kind]
 
 
-async def _largest_bytes(stage: Harness, ref: ResourceRef) -> int:
-    listing = await stage.client.list(ref, namespace=stage.namespace)
+async def _largest_bytes(harness: Harness, ref: ResourceRef) -> int:
+    listing = await harness.client.list(ref, namespace=harness.namespace)
     return max(map(_size_bytes, listing.items))
 
 

@@ -17,9 +17,9 @@ from tests.product.product import Product
 
 
 @pytest.fixture
-async def tenant(product: Product, client: Client, stage: Harness) -> Harness:
+async def tenant(product: Product, client: Client, harness: Harness) -> Harness:
     """Return a harness for a second namespace with the owner's domain."""
-    return replace(await new_harness(product, client), domain=stage.domain)
+    return replace(await new_harness(product, client), domain=harness.domain)
 
 
 def zone_with_grant(domain: str, selector: Object, records: Iterable[tuple[str, str]]) -> Object:
@@ -37,5 +37,5 @@ def tenant_record_set(owner: Harness, each: Claim) -> Object:
     return found
 
 
-async def label(stage: Harness, **labels: Any) -> None:
-    await stage.client.patch_merge(NAMESPACES, {"metadata": {"labels": labels}}, name=stage.namespace)
+async def label(harness: Harness, **labels: Any) -> None:
+    await harness.client.patch_merge(NAMESPACES, {"metadata": {"labels": labels}}, name=harness.namespace)

@@ -26,10 +26,10 @@ CLAIMS = [claim(owner, "A", "192.0.2.66") for owner in OWNERS] + [claim("www", "
 MATCHING_LABELS = {f"{SECRET}-label": f"{SECRET}-value", f"{SECRET}.example/key": f"{SECRET}-1"}
 
 
-async def test_zone_selectors_and_patterns_are_not_disclosed(stage: Harness, tenant: Harness) -> None:
-    await stage.apply(zone_class())
-    await stage.apply(zone_with_grant(stage.domain, SELECTOR, PATTERNS))
-    await stage.until_programmed(ZONES, ZONE)
+async def test_zone_selectors_and_patterns_are_not_disclosed(harness: Harness, tenant: Harness) -> None:
+    await harness.apply(zone_class())
+    await harness.apply(zone_with_grant(harness.domain, SELECTOR, PATTERNS))
+    await harness.until_programmed(ZONES, ZONE)
     responses = []
 
     for labels, is_reconciled in (
@@ -38,7 +38,7 @@ async def test_zone_selectors_and_patterns_are_not_disclosed(stage: Harness, ten
         (MATCHING_LABELS, is_inside),
     ):
         await label(tenant, **{**dict.fromkeys(MATCHING_LABELS), **labels})
-        responses += [await apply_response(tenant, tenant_record_set(stage, each)) for each in CLAIMS]
+        responses += [await apply_response(tenant, tenant_record_set(harness, each)) for each in CLAIMS]
         responses += await statuses(tenant, RECORD_SETS, {each.name for each in CLAIMS}, is_reconciled)
 
     responses += [json.dumps(each) for each in (await tenant.client.list(EVENTS, namespace=tenant.namespace)).items]
@@ -51,15 +51,18 @@ async def test_zone_selectors_and_patterns_are_not_disclosed(stage: Harness, ten
     assert not [each for each in responses if SECRET in each]
 
 
-async def test_zone_class_selector_is_not_disclosed(stage: Harness, tenant: Harness) -> None:
+async def test_zone_class_selector_is_not_disclosed(harness: Harness, tenant: Harness) -> None:
     closed = zone_class()
     closed["spec"]["allowedZones"] = {"namespaces": {"from": "Selector", "selector": SELECTOR}}
-    await stage.apply(closed)
-    await stage.until_exists(ZONE_CLASSES, "class", lambda obj: bool(obj.get("status", {}).get("conditions")))
+    await harness.apply(closed)
+    await harness.until_exists(ZONE_CLASSES, "class", lambda obj: bool(obj.get("status", {}).get("conditions")))
     theirs = zone(tenant.domain)
-    theirs["spec"]["zoneClassRef"]["namespace"] = stage.namespace
+    theirs["spec"]["zoneClassRef"]["namespace"] = harness.namespace
 
-    responses = [await apply_response(tenant, theirs), await apply_response(tenant, claim("www", "A", "192.0.2.1").manifest())]
+    responses = [
+        await apply_response(tenant, theirs),
+        await apply_response(tenant, claim("www", "A", "192.0.2.1").manifest()),
+    ]
     await tenant.until_condition(ZONES, ZONE, "Accepted", "False", "NotAllowedByZoneClass")
     responses += await statuses(tenant, ZONES, {ZONE}, is_rejected)
     responses += await statuses(tenant, RECORD_SETS, {"www-a"}, is_rejected)
@@ -68,13 +71,11 @@ async def test_zone_class_selector_is_not_disclosed(stage: Harness, tenant: Harn
     assert not [each for each in responses if SECRET in each]
 
 
-async def test_admission_errors_do_not_disclose_grants(
-    stage: Harness, tenant: Harness
-) -> None:
-    await stage.apply(zone_class())
-    await stage.apply(zone_with_grant(stage.domain, SELECTOR, PATTERNS))
-    await stage.until_programmed(ZONES, ZONE)
-    wrong = tenant_record_set(stage, claim(".".join(["a" * 60] * 4), "A", "192.0.2.1"))
+async def test_admission_errors_do_not_disclose_grants(harness: Harness, tenant: Harness) -> None:
+    await harness.apply(zone_class())
+    await harness.apply(zone_with_grant(harness.domain, SELECTOR, PATTERNS))
+    await harness.until_programmed(ZONES, ZONE)
+    wrong = tenant_record_set(harness, claim(".".join(["a" * 60] * 4), "A", "192.0.2.1"))
     wrong["metadata"]["name"] = "wrong"
     wrong["spec"] |= {"ttl": 0, "options": {"x": 1}}
 
@@ -84,19 +85,19 @@ async def test_admission_errors_do_not_disclose_grants(
     assert SECRET not in response
 
 
-async def apply_response(stage: Harness, manifest: Object) -> str:
+async def apply_response(harness: Harness, manifest: Object) -> str:
     """Apply a manifest and return the response or error as text."""
     try:
-        return json.dumps(await stage.apply(manifest))
+        return json.dumps(await harness.apply(manifest))
     except KubeError as error:
         return f"{error.message} {error.causes}"
 
 
 async def statuses(
-    stage: Harness, ref: ResourceRef, names: Iterable[str], is_reconciled: Callable[[Object], bool]
+    harness: Harness, ref: ResourceRef, names: Iterable[str], is_reconciled: Callable[[Object], bool]
 ) -> list[str]:
     """Wait for each object to be reconciled and return it as JSON."""
-    return [json.dumps(await stage.until_exists(ref, name, is_reconciled)) for name in names]
+    return [json.dumps(await harness.until_exists(ref, name, is_reconciled)) for name in names]
 
 
 def is_rejected(obj: Object) -> bool:

@@ -29,52 +29,52 @@ PATTERNS = {
 QUADRATIC_RULE = "self.spec.options.tags.all(a, self.spec.options.tags.all(b, a == b || a.matches('(x+x+)+y')))"
 
 
-async def _send_zone(stage: Harness, patterns: list[str]) -> None:
-    await stage.apply(zone_with_grant(stage.domain, SELECTOR, [(each, "A") for each in patterns]))
+async def _send_zone(harness: Harness, patterns: list[str]) -> None:
+    await harness.apply(zone_with_grant(harness.domain, SELECTOR, [(each, "A") for each in patterns]))
 
 
-async def _send_record_set(stage: Harness, spec: Object) -> None:
+async def _send_record_set(harness: Harness, spec: Object) -> None:
     found = claim("huge", "TXT", "x").manifest()
     found["spec"] |= spec
-    await stage.apply(found)
+    await harness.apply(found)
 
 
-async def _send_provider(stage: Harness, items: int) -> None:
+async def _send_provider(harness: Harness, items: int) -> None:
     """Apply a Provider whose validation rule has quadratic cost."""
     tags = {"type": "array", "maxItems": items, "items": {"type": "string", "maxLength": 4000}}
     rules = [{"rule": QUADRATIC_RULE, "message": "No."}]
     hostile = version(
         recordSet={"supportedTypes": ["A"], "schemas": {"options": payload(tags=tags)}, "validationRules": rules}
     )
-    name = f"{stage.namespace}.stall.test"
+    name = f"{harness.namespace}.stall.test"
     obj = manifest("Provider", name, {"display": {"name": "Stall"}, "versions": [hostile]})
-    await stage.client.apply(PROVIDERS, obj, manager="test", force=True)
+    await harness.client.apply(PROVIDERS, obj, manager="test", force=True)
 
 
 ATTACKS: dict[str, Callable[[Harness], Awaitable[None]]] = {
     **{f"patterns: {name}": partial(_send_zone, patterns=each) for name, each in PATTERNS.items()},
-    "1 MB of TXT values": lambda stage: _send_record_set(
-        stage, {"txt": {"values": [f"{number:04}" + "x" * 3900 for number in range(300)]}}
+    "1 MB of TXT values": lambda harness: _send_record_set(
+        harness, {"txt": {"values": [f"{number:04}" + "x" * 3900 for number in range(300)]}}
     ),
-    "a hundred thousand addresses": lambda stage: _send_record_set(
-        stage, {"type": "A", "txt": None, "a": {"addresses": ["192.0.2.1"] * 100_000}}
+    "a hundred thousand addresses": lambda harness: _send_record_set(
+        harness, {"type": "A", "txt": None, "a": {"addresses": ["192.0.2.1"] * 100_000}}
     ),
-    "a deep payload": lambda stage: _send_record_set(stage, {"options": _nested(200)}),
-    "quadratic rule over 5000 items": lambda stage: _send_provider(stage, 5000),
-    "quadratic rule over 64 items": lambda stage: _send_provider(stage, 64),
+    "a deep payload": lambda harness: _send_record_set(harness, {"options": _nested(200)}),
+    "quadratic rule over 5000 items": lambda harness: _send_provider(harness, 5000),
+    "quadratic rule over 64 items": lambda harness: _send_provider(harness, 64),
 }
 
 
 @pytest.mark.parametrize("attack", ATTACKS)
-async def test_expensive_request_does_not_stall_other_clients(stage: Harness, attack: str) -> None:
-    await stage.apply(zone_class())
+async def test_expensive_request_does_not_stall_other_clients(harness: Harness, attack: str) -> None:
+    await harness.apply(zone_class())
     done = asyncio.Event()
     slowest_s = 0.0
 
     async def attacker() -> None:
         for _ in range(ROUNDS):
             with suppress(Invalid, BadRequest, TooLarge):
-                await ATTACKS[attack](stage)
+                await ATTACKS[attack](harness)
 
     async def victim() -> None:
         nonlocal slowest_s
@@ -83,8 +83,8 @@ async def test_expensive_request_does_not_stall_other_clients(stage: Harness, at
             number += 1
             started = time.monotonic()
             obj = claim(f"name-{number}", "A", "192.0.2.1").manifest()
-            obj["metadata"]["namespace"] = stage.namespace
-            await stage.client.create(RECORD_SETS, obj, dry_run=True)
+            obj["metadata"]["namespace"] = harness.namespace
+            await harness.client.create(RECORD_SETS, obj, dry_run=True)
             slowest_s = max(slowest_s, time.monotonic() - started)
 
     async with asyncio.TaskGroup() as tasks:
@@ -94,7 +94,7 @@ async def test_expensive_request_does_not_stall_other_clients(stage: Harness, at
         done.set()
     assert slowest_s < LIMIT_S
     with suppress(KubeError):
-        await stage.client.delete(PROVIDERS, name=f"{stage.namespace}.stall.test")
+        await harness.client.delete(PROVIDERS, name=f"{harness.namespace}.stall.test")
 
 
 def _nested(depth: int) -> Object:
