@@ -64,7 +64,7 @@ async def test_parameters_are_converted_by_cel(env: Harness) -> None:
         (
             SERVERS,
             "{'parameters': {'nameServers': self.parameters.servers}}",
-            "failed: hosted.dns.appthrust.io/v1alpha1",
+            "failed: the output is invalid for hosted.dns.appthrust.io/v1alpha1",
         ),
         (SERVERS, "{'parameters': {'nameServers': [{'name': 'Ns.dns.test'}]}}", "nameServers[0].name"),
     ],
