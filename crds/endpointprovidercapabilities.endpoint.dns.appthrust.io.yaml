@@ -19,7 +19,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: Where endpoints are converted for a provider version.
+        description: An EndpointProviderCapability names the API that converts endpoints to RecordSets for a provider version.
         required:
         - spec
         properties:
@@ -33,14 +33,14 @@ spec:
             type: object
           spec:
             type: object
-            description: What the EndpointProviderCapability says.
+            description: Desired state of the EndpointProviderCapability.
             required:
             - provider
             - conversion
             properties:
               provider:
                 type: object
-                description: Provider and version that zones name.
+                description: Provider and version that the capability applies to.
                 required:
                 - name
                 - version
@@ -53,7 +53,7 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
               conversion:
                 type: object
-                description: API that endpoints are converted by.
+                description: API that converts endpoints to records.
                 required:
                 - group
                 - resource
@@ -65,7 +65,7 @@ spec:
                     maxLength: 253
                   version:
                     type: string
-                    description: Version of the conversion API; that of the provider by default.
+                    description: Version of the conversion API. Defaults to the provider version.
                     maxLength: 63
                   resource:
                     type: string

@@ -19,7 +19,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: AWS account, region and credential source of the Route 53 provider's operations.
+        description: Route53Identity configures the AWS account, region and credentials that the Route 53 provider uses.
         required:
         - spec
         properties:
@@ -33,56 +33,55 @@ spec:
             type: object
           spec:
             type: object
-            description: What the Route53Identity says.
+            description: Desired state of the Route53Identity.
             properties:
               accountID:
                 type: string
-                description: AWS account that the last credential of the chain has to belong to; 12 digits.
+                description: 12-digit ID of the AWS account that the credentials must belong to after all roles are assumed.
               region:
                 type: string
-                description: AWS region that the SDK is configured with, such as eu-central-1; STS is asked there.
+                description: AWS region for the SDK and STS calls, such as eu-central-1.
               credentials:
                 type: object
                 description: Source of the base credential.
                 properties:
                   runtime:
                     type: object
-                    description: 'An empty object: the AWS SDK''s default credential chain in the environment that the controller
-                      runs in.'
+                    description: Set to {} to use the AWS SDK's default credential chain in the controller's environment.
               assumeRoleChain:
                 type: array
-                description: IAM roles to assume one after the other; the base credential is used itself when left out.
+                description: IAM roles to assume, in order. If empty, the base credentials are used directly.
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: One step of the chain.
+                  description: An IAM role to assume.
                   properties:
                     roleARN:
                       type: string
                       description: ARN of the IAM role to assume.
                     externalID:
                       type: string
-                      description: External ID that the role's trust policy asks for.
+                      description: External ID required by the role's trust policy.
                     sessionName:
                       type: string
-                      description: Name of the STS session; a stable one is made when left out.
+                      description: STS session name. Defaults to a stable generated name.
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the Route53Identity. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that was judged.
+                description: Generation most recently observed by the controller.
                 minimum: 0
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -90,28 +89,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
               lastCredentialCheckTime:
                 type: string
@@ -120,10 +119,10 @@ spec:
               nextCredentialCheckTime:
                 type: string
                 format: date-time
-                description: When it will be checked again, about; absent when nothing is scheduled.
+                description: Approximate time of the next credential check. Absent if none is scheduled.
               accountID:
                 type: string
-                description: AWS account that STS says the last credential belongs to.
+                description: AWS account ID reported by STS after all roles are assumed.
     additionalPrinterColumns:
     - name: Region
       type: string

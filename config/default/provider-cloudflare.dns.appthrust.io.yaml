@@ -10,7 +10,7 @@ metadata:
 spec:
   display:
     name: Cloudflare
-    description: Zones and DNS records in an account at Cloudflare, reached with an API token.
+    description: Manages zones and DNS records in a Cloudflare account using an API token.
   versions:
   - name: v1alpha1
     served: true
@@ -23,7 +23,7 @@ spec:
       validationRules:
       - rule: '!(has(self.spec.parameters) && has(self.spec.parameters.ownership) && has(self.spec.parameters.ownership.mode)
           && self.spec.parameters.ownership.mode == ''Snapshot'') || has(self.spec.parameters.ownership.ownerID)'
-        message: 'spec.parameters.ownership.ownerID: a name, with mode: Snapshot'
+        message: 'spec.parameters.ownership.ownerID: is required when mode is Snapshot'
       schemas:
         parameters:
           openAPIV3Schema:
@@ -32,32 +32,32 @@ spec:
             properties:
               zoneCreationPolicy:
                 type: string
-                description: 'Create: a zone is created at Cloudflare when a Zone adopts none. Deny: Zones have to adopt one.'
+                description: Create creates a Cloudflare zone unless the Zone adopts one. Deny requires adoption.
                 enum:
                 - Create
                 - Deny
                 default: Create
               zoneDeletionPolicy:
                 type: string
-                description: 'Retain: the zone stays at Cloudflare when its Zone is deleted. Delete: it is deleted with it.'
+                description: Whether to retain or delete the Cloudflare zone when its Zone is deleted.
                 enum:
                 - Delete
                 - Retain
                 default: Retain
               ownership:
                 type: object
-                description: Ownership in zones that several programs write to; none when left out.
+                description: Record ownership tracking for zones with several writers. Disabled by default.
                 properties:
                   mode:
                     type: string
-                    description: 'Snapshot: the zone has TXT records that tell who owns which records. Disabled: it has none.'
+                    description: Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off.
                     enum:
                     - Disabled
                     - Snapshot
                     default: Disabled
                   ownerID:
                     type: string
-                    description: 'Name that records are claimed under, the same for nobody else; needed with mode: Snapshot.'
+                    description: Owner name, unique among the zone's writers. Required when mode is Snapshot.
                     maxLength: 100
                     pattern: ^[ -+\--~]+$
     zone:
@@ -65,18 +65,18 @@ spec:
         adoption:
           openAPIV3Schema:
             type: object
-            description: An existing zone at Cloudflare to take over.
+            description: An existing Cloudflare zone to adopt.
             required:
             - zoneID
             properties:
               zoneID:
                 type: string
-                description: 'Identifier of the zone: 32 lowercase hexadecimal digits, shown in its overview at Cloudflare.'
+                description: Zone ID (32 lowercase hexadecimal digits), shown on the zone's Cloudflare overview page.
                 pattern: ^[0-9a-f]{32}$
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Public facts about a zone at Cloudflare.
+            description: Observed state of the Cloudflare zone.
             required:
             - zone
             properties:
@@ -93,30 +93,30 @@ spec:
                     description: Identifier of the zone, to be used in spec.adoption.
                   status:
                     type: string
-                    description: 'State that Cloudflare tells: pending until the domain is delegated to it.'
+                    description: Zone status reported by Cloudflare. It is pending until the domain is delegated.
                   type:
                     type: string
                     description: Type of the zone; full means that Cloudflare is authoritative for it.
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.ttl)) || !has(self.spec.ttl)'
-        message: 'spec.ttl: nothing beside options.ttl: Auto'
+        message: 'spec.ttl: must not be set when options.ttl is Auto'
       - rule: '!has(self.spec.ttl) || (self.spec.ttl >= 60 && self.spec.ttl <= 86400)'
-        message: 'spec.ttl: 60 to 86400 seconds, or options.ttl: Auto'
+        message: 'spec.ttl: must be between 60 and 86400 seconds'
       - rule: '!(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied) || self.spec.type
           in [''A'', ''AAAA'', ''CNAME'']'
-        message: 'spec.options.proxied: true for A, AAAA and CNAME only'
+        message: 'spec.options.proxied: requires type A, AAAA or CNAME'
       - rule: '!(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied) || (has(self.spec.options)
           && has(self.spec.options.ttl))'
-        message: 'spec.options.proxied: true with options.ttl: Auto only'
+        message: 'spec.options.proxied: requires options.ttl: Auto'
       - rule: '!has(self.spec.mx) || self.spec.mx.records.all(each, each.exchange != ''.'')'
-        message: 'spec.mx.records: names of hosts; Cloudflare has no null MX (".")'
+        message: 'spec.mx.records: Cloudflare does not support null MX records (".")'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(each, !each.lowerAscii().startsWith(''cf-''))'
-        message: 'spec.options.tags: names that do not begin with cf-, which Cloudflare keeps for itself'
+        message: 'spec.options.tags: the prefix cf- is reserved by Cloudflare'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(one, self.spec.options.tags.filter(other,
           one.substring(0, one.indexOf('':'')).lowerAscii() == other.substring(0, other.indexOf('':'')).lowerAscii() && one.substring(one.indexOf('':''))
           == other.substring(other.indexOf('':''))).size() == 1)'
-        message: 'spec.options.tags: each tag once; names have no case'
+        message: 'spec.options.tags: must be unique (tag names are case-insensitive)'
       supportedTypes:
       - A
       - AAAA
@@ -133,37 +133,37 @@ spec:
             properties:
               ttl:
                 type: string
-                description: 'Auto: Cloudflare chooses the time to live, which spec.ttl then must not.'
+                description: Set to Auto to let Cloudflare choose the TTL. Mutually exclusive with spec.ttl.
                 enum:
                 - Auto
               proxied:
                 type: boolean
-                description: 'Whether traffic goes through Cloudflare; for A, AAAA and CNAME, and with ttl: Auto only.'
+                description: 'Whether Cloudflare proxies the traffic. Requires type A, AAAA or CNAME and ttl: Auto.'
               comment:
                 type: string
-                description: Comment on each record, one line of at most 100 characters. Left alone when left out.
+                description: Single-line comment for each record, up to 100 characters. If unset, comments are not managed.
                 maxLength: 100
                 pattern: ^[^\r\n]*$
               tags:
                 type: array
-                description: Tags of each record, at most 20, each as name:value. Left alone when left out.
+                description: Up to 20 name:value tags for each record. If unset, tags are not managed.
                 maxItems: 20
                 x-kubernetes-list-type: atomic
                 items:
                   type: string
-                  description: A tag as name:value; the name has 1 to 32 letters, digits, - or _, the value at most 100.
+                  description: A name:value tag. The name is 1 to 32 letters, digits, - or _. The value is up to 100 characters.
                   maxLength: 133
                   pattern: ^[A-Za-z0-9_-]{1,32}:[^\r\n]{0,100}$
         adoption:
           openAPIV3Schema:
             type: object
-            description: Existing records at Cloudflare to take over.
+            description: Existing Cloudflare records to adopt.
             required:
             - recordIDs
             properties:
               recordIDs:
                 type: array
-                description: Identifiers of all records of the name and type; they must say what the RecordSet says.
+                description: IDs of all existing records with this name and type. The records must match the RecordSet.
                 minItems: 1
                 maxItems: 1000
                 x-kubernetes-list-type: set
@@ -174,7 +174,7 @@ spec:
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Public facts about the records at Cloudflare.
+            description: Observed state of the Cloudflare records.
             required:
             - recordIDs
             properties:

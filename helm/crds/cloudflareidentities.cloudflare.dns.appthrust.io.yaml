@@ -24,7 +24,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: API token of the Cloudflare provider's operations, and the account that it is for.
+        description: CloudflareIdentity provides the API token for one Cloudflare account.
         required:
         - spec
         properties:
@@ -38,39 +38,39 @@ spec:
             type: object
           spec:
             type: object
-            description: What the CloudflareIdentity says.
+            description: Desired state of the CloudflareIdentity.
             properties:
               accessToken:
                 type: object
-                description: The API token that Cloudflare is called with.
+                description: API token used to authenticate to Cloudflare.
                 properties:
                   secretRef:
                     type: object
-                    description: The entry of a Secret that holds the token.
+                    description: Secret key that contains the token.
                     properties:
                       name:
                         type: string
                         description: Name of the Secret, in the namespace of the identity.
                       key:
                         type: string
-                        description: Key in the Secret's data; its value is the token and nothing else.
+                        description: Key in the Secret whose value is the API token.
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the CloudflareIdentity. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that was judged.
+                description: Generation most recently observed by the controller.
                 minimum: 0
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -78,28 +78,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
               lastCredentialCheckTime:
                 type: string
@@ -108,10 +108,10 @@ spec:
               nextCredentialCheckTime:
                 type: string
                 format: date-time
-                description: When it will be checked again, about; absent when nothing is scheduled.
+                description: Approximate time of the next credential check. Absent if none is scheduled.
               account:
                 type: object
-                description: Account that the token is for.
+                description: Account that the token can access.
                 required:
                 - id
                 - name
@@ -128,7 +128,7 @@ spec:
                     description: Type of the account.
               accessToken:
                 type: object
-                description: What Cloudflare says of the token.
+                description: Token metadata reported by Cloudflare.
                 required:
                 - id
                 - status
@@ -138,7 +138,7 @@ spec:
                     description: Identifier of the token, not the token itself.
                   status:
                     type: string
-                    description: State of the token; active is the one that works.
+                    description: Token status. Only an active token can be used.
                   expiresOn:
                     type: string
                     format: date-time
@@ -146,7 +146,7 @@ spec:
                   notBefore:
                     type: string
                     format: date-time
-                    description: When the token begins to work.
+                    description: When the token becomes valid.
     additionalPrinterColumns:
     - name: Account
       type: string

@@ -37,14 +37,14 @@ spec:
             type: object
           spec:
             type: object
-            description: What the HostedZone says.
+            description: Desired state of the HostedZone.
             properties:
               domainName:
                 type: string
                 description: 'Apex of the zone: lowercase ASCII, no trailing dot.'
               source:
                 type: object
-                description: The ZoneUnit that this snapshot was made from.
+                description: The ZoneUnit from which this snapshot was built.
                 required:
                 - name
                 - uid
@@ -62,7 +62,7 @@ spec:
                     minimum: 0
               serial:
                 type: integer
-                description: SOA serial; moves only when the digest does (RFC 1982).
+                description: SOA serial. It increases only when the digest changes (RFC 1982).
                 minimum: 0
                 maximum: 4294967295
               soa:
@@ -74,13 +74,13 @@ spec:
                 properties:
                   refresh:
                     type: integer
-                    description: Seconds between the refresh checks of secondaries.
+                    description: Interval in seconds at which secondaries check for changes.
                     default: 7200
                     minimum: 1
                     maximum: 2147483647
                   retry:
                     type: integer
-                    description: Seconds before a secondary repeats a failed refresh.
+                    description: Seconds before a secondary retries a failed refresh.
                     default: 900
                     minimum: 1
                     maximum: 2147483647
@@ -116,7 +116,7 @@ spec:
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One apex name server.
+                  description: An authoritative name server for the zone.
                   required:
                   - name
                   properties:
@@ -125,7 +125,7 @@ spec:
                       description: 'Name of the server: absolute, lowercase, no trailing dot.'
                     addresses:
                       type: array
-                      description: IPv4 and IPv6 addresses, needed when the name lies inside the zone.
+                      description: IPv4 and IPv6 addresses. Required if the name is inside the zone.
                       x-kubernetes-list-type: set
                       items:
                         type: string
@@ -147,7 +147,7 @@ spec:
                       type: string
               digest:
                 type: string
-                description: Digest of everything that affects an answer except the serial.
+                description: Digest of the zone's content and settings, excluding the serial.
                 pattern: ^sha256:[0-9a-f]{64}$
               recordSets:
                 type: array
@@ -158,7 +158,7 @@ spec:
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One record set of a snapshot.
+                  description: A record set in a hosted zone.
                   required:
                   - name
                   - ttl
@@ -166,62 +166,62 @@ spec:
                   properties:
                     a:
                       type: object
-                      description: Body of an A record set.
+                      description: Record data for type A.
                       required: &id001
                       - addresses
                       properties:
                         addresses:
                           type: array
-                          description: IPv4 addresses in dotted decimal form, each once.
+                          description: Unique IPv4 addresses in dotted decimal form.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     aaaa:
                       type: object
-                      description: Body of an AAAA record set.
+                      description: Record data for type AAAA.
                       required: &id002
                       - addresses
                       properties:
                         addresses:
                           type: array
-                          description: IPv6 addresses, each once however it is spelled.
+                          description: Unique IPv6 addresses. Different notations of one address count as duplicates.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     txt:
                       type: object
-                      description: Body of a TXT record set.
+                      description: Record data for type TXT.
                       required: &id003
                       - values
                       properties:
                         values:
                           type: array
-                          description: Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets
-                            are split on the wire.
+                          description: Unquoted values of 1 to 4000 octets. Values over 255 octets are split into multiple
+                            strings automatically.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     cname:
                       type: object
-                      description: Body of a CNAME record set.
+                      description: Record data for type CNAME.
                       required: &id004
                       - target
                       properties:
                         target:
                           type: string
-                          description: 'The name that the owner is an alias of: absolute, lowercase, no trailing dot.'
+                          description: 'The target of the alias: an absolute, lowercase name without a trailing dot.'
                     mx:
                       type: object
-                      description: Body of an MX record set.
+                      description: Record data for type MX.
                       required: &id005
                       - records
                       properties:
                         records:
                           type: array
-                          description: Mail exchanges, each pair of preference and exchange once.
+                          description: MX records. Each pair of preference and exchange must be unique.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
@@ -233,27 +233,27 @@ spec:
                             properties:
                               preference:
                                 type: integer
-                                description: Preference of this exchange among the others; the lowest is tried first.
+                                description: Priority of this mail server. Lower values are tried first.
                                 minimum: 0
                                 maximum: 65535
                               exchange:
                                 type: string
-                                description: Host that accepts mail for the owner, or "." alone with preference 0 for none
-                                  (RFC 7505).
+                                description: Host name of the mail server. A single record with "." and preference 0 disables
+                                  mail (RFC 7505).
                     caa:
                       type: object
-                      description: Body of a CAA record set.
+                      description: Record data for type CAA.
                       required: &id007
                       - records
                       properties:
                         records:
                           type: array
-                          description: Restrictions, each triple of flags, tag and value once.
+                          description: CAA records. Each combination of flags, tag and value must be unique.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: One certification authority restriction (RFC 8659).
+                            description: A Certification Authority Authorization record (RFC 8659).
                             required: &id008
                             - flags
                             - tag
@@ -272,20 +272,20 @@ spec:
                                 description: Property value, written without quotes.
                     ns:
                       type: object
-                      description: 'Body of an NS record set: the delegation of a child zone.'
+                      description: Record data for type NS, which delegates a child zone.
                       required: &id009
                       - nameServers
                       properties:
                         nameServers:
                           type: array
-                          description: 'Names of the servers of the child zone: absolute, lowercase, no trailing dot.'
+                          description: 'Host names of the child zone''s name servers: absolute, lowercase, no trailing dot.'
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     name:
                       type: string
-                      description: 'Owner name relative to the zone: @, *, *.rel or rel.'
+                      description: Name relative to the zone, such as www, *.apps, or @ for the apex.
                     type:
                       type: string
                       description: Record type.
@@ -304,13 +304,13 @@ spec:
                       maximum: 2147483647
               pages:
                 type: array
-                description: Pages that hold the record sets of a zone too large to stand inline.
+                description: Pages that contain the record sets, if the zone is too large to store them inline.
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: A page that a manifest counts in.
+                  description: A reference to a page of record sets.
                   required:
                   - digest
                   - name
@@ -324,14 +324,14 @@ spec:
                       pattern: ^sha256:[0-9a-f]{64}$
               page:
                 type: object
-                description: Content of a page; a HostedZone with this field is no manifest.
+                description: Page content. Set only if this object is a page of another HostedZone.
                 required:
                 - zone
                 - digest
                 properties:
                   zone:
                     type: string
-                    description: Name of the manifest that this page belongs to.
+                    description: Name of the main HostedZone that this page belongs to.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: is immutable
@@ -351,7 +351,7 @@ spec:
                     x-kubernetes-list-type: map
                     items:
                       type: object
-                      description: One record set of a snapshot.
+                      description: A record set in a hosted zone.
                       required:
                       - name
                       - ttl
@@ -359,57 +359,57 @@ spec:
                       properties:
                         a:
                           type: object
-                          description: Body of an A record set.
+                          description: Record data for type A.
                           required: *id001
                           properties:
                             addresses:
                               type: array
-                              description: IPv4 addresses in dotted decimal form, each once.
+                              description: Unique IPv4 addresses in dotted decimal form.
                               minItems: 1
                               x-kubernetes-list-type: atomic
                               items:
                                 type: string
                         aaaa:
                           type: object
-                          description: Body of an AAAA record set.
+                          description: Record data for type AAAA.
                           required: *id002
                           properties:
                             addresses:
                               type: array
-                              description: IPv6 addresses, each once however it is spelled.
+                              description: Unique IPv6 addresses. Different notations of one address count as duplicates.
                               minItems: 1
                               x-kubernetes-list-type: atomic
                               items:
                                 type: string
                         txt:
                           type: object
-                          description: Body of a TXT record set.
+                          description: Record data for type TXT.
                           required: *id003
                           properties:
                             values:
                               type: array
-                              description: Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets
-                                are split on the wire.
+                              description: Unquoted values of 1 to 4000 octets. Values over 255 octets are split into multiple
+                                strings automatically.
                               minItems: 1
                               x-kubernetes-list-type: atomic
                               items:
                                 type: string
                         cname:
                           type: object
-                          description: Body of a CNAME record set.
+                          description: Record data for type CNAME.
                           required: *id004
                           properties:
                             target:
                               type: string
-                              description: 'The name that the owner is an alias of: absolute, lowercase, no trailing dot.'
+                              description: 'The target of the alias: an absolute, lowercase name without a trailing dot.'
                         mx:
                           type: object
-                          description: Body of an MX record set.
+                          description: Record data for type MX.
                           required: *id005
                           properties:
                             records:
                               type: array
-                              description: Mail exchanges, each pair of preference and exchange once.
+                              description: MX records. Each pair of preference and exchange must be unique.
                               minItems: 1
                               x-kubernetes-list-type: atomic
                               items:
@@ -419,26 +419,26 @@ spec:
                                 properties:
                                   preference:
                                     type: integer
-                                    description: Preference of this exchange among the others; the lowest is tried first.
+                                    description: Priority of this mail server. Lower values are tried first.
                                     minimum: 0
                                     maximum: 65535
                                   exchange:
                                     type: string
-                                    description: Host that accepts mail for the owner, or "." alone with preference 0 for
-                                      none (RFC 7505).
+                                    description: Host name of the mail server. A single record with "." and preference 0 disables
+                                      mail (RFC 7505).
                         caa:
                           type: object
-                          description: Body of a CAA record set.
+                          description: Record data for type CAA.
                           required: *id007
                           properties:
                             records:
                               type: array
-                              description: Restrictions, each triple of flags, tag and value once.
+                              description: CAA records. Each combination of flags, tag and value must be unique.
                               minItems: 1
                               x-kubernetes-list-type: atomic
                               items:
                                 type: object
-                                description: One certification authority restriction (RFC 8659).
+                                description: A Certification Authority Authorization record (RFC 8659).
                                 required: *id008
                                 properties:
                                   flags:
@@ -455,19 +455,20 @@ spec:
                                     description: Property value, written without quotes.
                         ns:
                           type: object
-                          description: 'Body of an NS record set: the delegation of a child zone.'
+                          description: Record data for type NS, which delegates a child zone.
                           required: *id009
                           properties:
                             nameServers:
                               type: array
-                              description: 'Names of the servers of the child zone: absolute, lowercase, no trailing dot.'
+                              description: 'Host names of the child zone''s name servers: absolute, lowercase, no trailing
+                                dot.'
                               minItems: 1
                               x-kubernetes-list-type: atomic
                               items:
                                 type: string
                         name:
                           type: string
-                          description: 'Owner name relative to the zone: @, *, *.rel or rel.'
+                          description: Name relative to the zone, such as www, *.apps, or @ for the apex.
                         type:
                           type: string
                           description: Record type.
@@ -479,7 +480,7 @@ spec:
                           maximum: 2147483647
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the HostedZone. Written by controllers.
             properties:
               servers:
                 type: array
@@ -489,7 +490,7 @@ spec:
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: What one name server says; it alone applies its entry, and only when something changed.
+                  description: The status of the zone on one name server. Each server updates only its own entry.
                   required:
                   - digest
                   - lastTransitionTime
@@ -503,16 +504,16 @@ spec:
                       description: Name of the server (its pod name in a cluster).
                     observedGeneration:
                       type: integer
-                      description: Generation of the HostedZone that the server judged.
+                      description: Generation of the HostedZone that the server last processed.
                       minimum: 0
                     serial:
                       type: integer
-                      description: Serial that the server answers with.
+                      description: SOA serial that the server is serving.
                       minimum: 0
                       maximum: 4294967295
                     digest:
                       type: string
-                      description: Digest of the snapshot that the server answers from, empty while it has none.
+                      description: Digest of the snapshot being served, or empty if there is none.
                     state:
                       type: string
                       description: Serving, or Rejected when the newest snapshot could not be used.

@@ -24,7 +24,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: Claim to the records of one name and type in a zone.
+        description: RecordSet declares the DNS records of one name and type in a Zone.
         required:
         - spec
         properties:
@@ -38,53 +38,53 @@ spec:
             type: object
           spec:
             type: object
-            description: What the RecordSet says.
+            description: Desired state of the RecordSet.
             properties:
               a:
                 type: object
-                description: Body of an A record set.
+                description: Record data for type A.
                 properties:
                   addresses:
                     type: array
-                    description: IPv4 addresses in dotted decimal form, each once.
+                    description: Unique IPv4 addresses in dotted decimal form.
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
               aaaa:
                 type: object
-                description: Body of an AAAA record set.
+                description: Record data for type AAAA.
                 properties:
                   addresses:
                     type: array
-                    description: IPv6 addresses, each once however it is spelled.
+                    description: Unique IPv6 addresses. Different notations of one address count as duplicates.
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
               txt:
                 type: object
-                description: Body of a TXT record set.
+                description: Record data for type TXT.
                 properties:
                   values:
                     type: array
-                    description: Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets are
-                      split on the wire.
+                    description: Unquoted values of 1 to 4000 octets. Values over 255 octets are split into multiple strings
+                      automatically.
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
               cname:
                 type: object
-                description: Body of a CNAME record set.
+                description: Record data for type CNAME.
                 properties:
                   target:
                     type: string
-                    description: 'The name that the owner is an alias of: absolute, lowercase, no trailing dot.'
+                    description: 'The target of the alias: an absolute, lowercase name without a trailing dot.'
               mx:
                 type: object
-                description: Body of an MX record set.
+                description: Record data for type MX.
                 properties:
                   records:
                     type: array
-                    description: Mail exchanges, each pair of preference and exchange once.
+                    description: MX records. Each pair of preference and exchange must be unique.
                     x-kubernetes-list-type: atomic
                     items:
                       type: object
@@ -92,22 +92,22 @@ spec:
                       properties:
                         preference:
                           type: integer
-                          description: Preference of this exchange among the others; the lowest is tried first.
+                          description: Priority of this mail server. Lower values are tried first.
                         exchange:
                           type: string
-                          description: Host that accepts mail for the owner, or "." alone with preference 0 for none (RFC
-                            7505).
+                          description: Host name of the mail server. A single record with "." and preference 0 disables mail
+                            (RFC 7505).
               caa:
                 type: object
-                description: Body of a CAA record set.
+                description: Record data for type CAA.
                 properties:
                   records:
                     type: array
-                    description: Restrictions, each triple of flags, tag and value once.
+                    description: CAA records. Each combination of flags, tag and value must be unique.
                     x-kubernetes-list-type: atomic
                     items:
                       type: object
-                      description: One certification authority restriction (RFC 8659).
+                      description: A Certification Authority Authorization record (RFC 8659).
                       properties:
                         flags:
                           type: integer
@@ -120,30 +120,30 @@ spec:
                           description: Property value, written without quotes.
               ns:
                 type: object
-                description: 'Body of an NS record set: the delegation of a child zone.'
+                description: Record data for type NS, which delegates a child zone.
                 properties:
                   nameServers:
                     type: array
-                    description: 'Names of the servers of the child zone: absolute, lowercase, no trailing dot.'
+                    description: 'Host names of the child zone''s name servers: absolute, lowercase, no trailing dot.'
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
               zoneRef:
                 type: object
-                description: Zone that the records belong to; immutable.
+                description: Zone that contains the records. Immutable.
                 properties:
                   namespace:
                     type: string
-                    description: Namespace of the object; defaults to that of the referrer.
+                    description: Namespace of the referenced object. Defaults to the local namespace.
                   name:
                     type: string
-                    description: Name of the object.
+                    description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               provider:
                 type: object
-                description: Provider and version that this claim is written for, as in its zone; immutable.
+                description: Provider and version that this spec uses. The provider must match the Zone's. Immutable.
                 properties:
                   name:
                     type: string
@@ -156,13 +156,13 @@ spec:
                   message: is immutable
               type:
                 type: string
-                description: 'Record type: A, AAAA, TXT, CNAME, MX, CAA or NS; immutable.'
+                description: 'Record type: A, AAAA, TXT, CNAME, MX, CAA or NS. Immutable.'
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               name:
                 type: string
-                description: 'Name relative to the zone: @ for the apex, *, *.rel or rel; lowercase; immutable.'
+                description: Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
@@ -171,11 +171,11 @@ spec:
                 description: Time to live in seconds.
               options:
                 type: object
-                description: Settings of the provider; their schema stands in the Provider.
+                description: Provider-specific options. The Provider defines the schema.
                 x-kubernetes-preserve-unknown-fields: true
               adoption:
                 type: object
-                description: Existing records of the provider to take over; its schema stands in the Provider.
+                description: Existing records to adopt from the provider. The Provider defines the schema.
                 x-kubernetes-preserve-unknown-fields: true
             x-kubernetes-validations:
             - rule: has(self.zoneRef) == has(oldSelf.zoneRef)
@@ -188,11 +188,11 @@ spec:
               message: name is immutable
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the RecordSet. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that the conditions speak of.
+                description: Generation that this status is based on.
                 minimum: 0
               zone:
                 type: object
@@ -202,7 +202,7 @@ spec:
                 properties:
                   ref:
                     type: object
-                    description: The Zone.
+                    description: Reference to the Zone.
                     required:
                     - namespace
                     - name
@@ -215,21 +215,21 @@ spec:
                         description: Name of the object.
               provider:
                 type: object
-                description: Provider's public facts about the records.
+                description: Provider-specific status of the records.
                 properties:
                   data:
                     type: object
-                    description: Public facts about the object; their schema stands in the Provider.
+                    description: Data reported by the provider. The Provider defines the schema.
                     x-kubernetes-preserve-unknown-fields: true
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -237,28 +237,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
     additionalPrinterColumns:
     - name: Zone

@@ -24,7 +24,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: Operator's written word that an address may be released before its withdrawal is proven.
+        description: RecordWithdrawalWaiver lets an operator release an IP address before its RecordWithdrawal is verified.
         required:
         - spec
         properties:
@@ -38,11 +38,11 @@ spec:
             type: object
           spec:
             type: object
-            description: What the RecordWithdrawalWaiver says.
+            description: Desired state of the RecordWithdrawalWaiver.
             properties:
               claimRef:
                 type: object
-                description: The RecordWithdrawal that is waived; immutable.
+                description: RecordWithdrawal to waive. Immutable.
                 properties:
                   name:
                     type: string
@@ -55,25 +55,26 @@ spec:
                   message: is immutable
               specDigest:
                 type: string
-                description: 'Digest as sha256: and hex over the claim''s spec as JSON with sorted keys and no spaces; immutable.'
+                description: SHA-256 digest of the RecordWithdrawal's spec, serialized as compact JSON with sorted keys, in
+                  the form sha256:<hex>. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               address:
                 type: string
-                description: Address of the claim, in canonical form; immutable.
+                description: IP address of the RecordWithdrawal, in canonical form. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               reason:
                 type: string
-                description: Why the address is released all the same; immutable.
+                description: Justification for releasing the address without verification. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               reservationRef:
                 type: object
-                description: What holds the address until its release; immutable.
+                description: Object that reserves the address until it is released. Immutable.
                 properties:
                   group:
                     type: string
@@ -106,21 +107,21 @@ spec:
               message: reservationRef is immutable
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the RecordWithdrawalWaiver. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that the conditions speak of.
+                description: Generation that this status is based on.
                 minimum: 0
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -128,28 +129,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
     additionalPrinterColumns:
     - name: Claim

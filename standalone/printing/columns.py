@@ -232,7 +232,7 @@ BUILTIN_COLUMNS: Mapping[tuple[str, str], tuple[Column, ...]] = {
     ("events.k8s.io", "Event"): EVENT_COLUMNS,
     ("coordination.k8s.io", "Lease"): (
         NAME,
-        Column("Holder", "string", "Who holds it.", field_cell("spec", "The current Lease holder.")),
+        Column("Holder", "string", "The current Lease holder.", field_cell("spec", "holderIdentity")),
         AGE,
     ),
     ("discovery.k8s.io", "EndpointSlice"): (

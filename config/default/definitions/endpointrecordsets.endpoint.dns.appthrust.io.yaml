@@ -24,7 +24,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: Hostnames to publish with what they point at; the zones are found by the hostnames.
+        description: An EndpointRecordSet publishes hostnames that point to a set of targets. Each hostname is matched to
+          a Zone by domain.
         required:
         - spec
         properties:
@@ -38,49 +39,49 @@ spec:
             type: object
           spec:
             type: object
-            description: What the EndpointRecordSet says.
+            description: Desired state of the EndpointRecordSet.
             properties:
               hostnames:
                 type: array
-                description: 'Absolute names: lowercase, no trailing dot; the first label may be *.'
+                description: Fully qualified hostnames, in lowercase and without a trailing dot. The first label may be *.
                 maxItems: 500
                 x-kubernetes-list-type: set
                 items:
                   type: string
               targets:
                 type: array
-                description: Addresses, or one name.
+                description: 'Targets of the hostnames: one or more IP addresses, or a single hostname.'
                 maxItems: 100
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: What a hostname points at.
+                  description: An IP address or hostname that the endpoint resolves to.
                   properties:
                     type:
                       type: string
-                      description: Hostname or IPAddress.
+                      description: 'Type of the target: Hostname or IPAddress.'
                     value:
                       type: string
-                      description: Canonical address, or a lowercase name without the trailing dot.
+                      description: IP address in canonical form, or a lowercase hostname without a trailing dot.
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the EndpointRecordSet. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that the conditions speak of.
+                description: Generation that this status is based on.
                 minimum: 0
               hostnameCount:
                 type: integer
-                description: How many hostnames the spec has.
+                description: Number of hostnames in the spec.
                 minimum: 0
               hostnames:
                 type: array
-                description: Each hostname, those that were left out too.
+                description: Status of each hostname, including those that the source skipped.
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: What became of one hostname.
+                  description: The observed state of one hostname.
                   required:
                   - hostname
                   properties:
@@ -89,7 +90,7 @@ spec:
                       description: The hostname.
                     zone:
                       type: object
-                      description: Zone that it belongs to.
+                      description: Zone that contains the hostname.
                       required:
                       - ref
                       - domainName
@@ -97,7 +98,7 @@ spec:
                       properties:
                         ref:
                           type: object
-                          description: The Zone.
+                          description: Reference to the Zone.
                           required: &id001
                           - namespace
                           - name
@@ -110,7 +111,7 @@ spec:
                               description: Name of the object.
                         domainName:
                           type: string
-                          description: Apex of the zone.
+                          description: Domain name of the zone.
                         provider:
                           type: object
                           description: Provider of the zone.
@@ -126,11 +127,11 @@ spec:
                               description: Served version of the Provider, such as v1alpha1.
                     recordSets:
                       type: array
-                      description: RecordSets that were made for it.
+                      description: RecordSets generated for the hostname.
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
-                        description: One RecordSet that was made for a hostname.
+                        description: A RecordSet generated for a hostname.
                         required:
                         - ref
                         - name
@@ -139,7 +140,7 @@ spec:
                         properties:
                           ref:
                             type: object
-                            description: The RecordSet.
+                            description: Reference to the RecordSet.
                             required: *id001
                             properties:
                               namespace:
@@ -156,17 +157,17 @@ spec:
                             description: Record type.
                           fragment:
                             type: integer
-                            description: Place of its content among the fragments of the conversion.
+                            description: Index of the conversion fragment that produced the RecordSet.
                             minimum: 0
                           conditions:
                             type: array
-                            description: What is so, one entry for each condition type.
+                            description: Current conditions, one per type.
                             x-kubernetes-list-map-keys:
                             - type
                             x-kubernetes-list-type: map
                             items:
                               type: object
-                              description: One `metav1.Condition`.
+                              description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                               required:
                               - reason
                               - status
@@ -174,38 +175,38 @@ spec:
                               properties:
                                 type:
                                   type: string
-                                  description: What the condition speaks of, in CamelCase.
+                                  description: Type of the condition, in CamelCase.
                                 status:
                                   type: string
-                                  description: True, False or Unknown.
+                                  description: 'Status of the condition: True, False or Unknown.'
                                   enum: &id002
                                   - 'True'
                                   - 'False'
                                   - Unknown
                                 observedGeneration:
                                   type: integer
-                                  description: Generation of the object that the condition was decided for.
+                                  description: The metadata.generation that the condition is based on.
                                   minimum: 0
                                 lastTransitionTime:
                                   type: string
                                   format: date-time
-                                  description: When the status last changed (RFC 3339).
+                                  description: Time of the last status change (RFC 3339).
                                 reason:
                                   type: string
-                                  description: Why, as one CamelCase word for programs.
+                                  description: Machine-readable reason for the status, in CamelCase.
                                 message:
                                   type: string
-                                  description: Why, as a sentence for people.
+                                  description: Human-readable explanation of the status.
                                   maxLength: 32768
                     conditions:
                       type: array
-                      description: What is so, one entry for each condition type.
+                      description: Current conditions, one per type.
                       x-kubernetes-list-map-keys:
                       - type
                       x-kubernetes-list-type: map
                       items:
                         type: object
-                        description: One `metav1.Condition`.
+                        description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                         required:
                         - reason
                         - status
@@ -213,35 +214,35 @@ spec:
                         properties:
                           type:
                             type: string
-                            description: What the condition speaks of, in CamelCase.
+                            description: Type of the condition, in CamelCase.
                           status:
                             type: string
-                            description: True, False or Unknown.
+                            description: 'Status of the condition: True, False or Unknown.'
                             enum: *id002
                           observedGeneration:
                             type: integer
-                            description: Generation of the object that the condition was decided for.
+                            description: The metadata.generation that the condition is based on.
                             minimum: 0
                           lastTransitionTime:
                             type: string
                             format: date-time
-                            description: When the status last changed (RFC 3339).
+                            description: Time of the last status change (RFC 3339).
                           reason:
                             type: string
-                            description: Why, as one CamelCase word for programs.
+                            description: Machine-readable reason for the status, in CamelCase.
                           message:
                             type: string
-                            description: Why, as a sentence for people.
+                            description: Human-readable explanation of the status.
                             maxLength: 32768
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -249,25 +250,25 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum: *id002
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
     additionalPrinterColumns:
     - name: Hostnames

@@ -22,7 +22,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: 'Contract of a DNS provider: its versions, payload schemas and rules.'
+        description: 'Provider describes a DNS provider: its versions, payload schemas and validation rules.'
         required:
         - spec
         properties:
@@ -36,41 +36,41 @@ spec:
             type: object
           spec:
             type: object
-            description: What the Provider says.
+            description: Desired state of the Provider.
             required:
             - display
             - versions
             properties:
               display:
                 type: object
-                description: How tools show the provider.
+                description: Information about the provider for user interfaces.
                 required:
                 - name
                 properties:
                   name:
                     type: string
-                    description: Name for people.
+                    description: Human-readable name of the provider.
                   description:
                     type: string
-                    description: One or two sentences for people.
+                    description: Short description of the provider.
                   logo:
                     type: object
-                    description: Picture of the provider.
+                    description: Logo of the provider.
                     required:
                     - url
                     properties:
                       url:
                         type: string
-                        description: Address of the picture.
+                        description: URL of the logo image.
               versions:
                 type: array
-                description: Versions of the contract.
+                description: Versions of the provider's schemas and rules.
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One version of the contract.
+                  description: One version of the provider's schemas and rules.
                   required:
                   - name
                   - recordSet
@@ -82,23 +82,23 @@ spec:
                       description: Name of the version, such as v1alpha1.
                     served:
                       type: boolean
-                      description: Whether claims may name the version.
+                      description: Whether objects may reference this version.
                     storage:
                       type: boolean
-                      description: Whether ledgers are written in the version; exactly one version is.
+                      description: Whether ZoneUnits use this version. Must be true for exactly one version.
                     deprecated:
                       type: boolean
-                      description: Whether new claims should name another version.
+                      description: Whether new objects should use another version.
                       default: false
                     identity:
                       type: object
-                      description: Identity kind; absent when the provider needs none.
+                      description: Identity that the provider requires. Omit it if no credentials are needed.
                       required:
                       - resource
                       properties:
                         resource:
                           type: object
-                          description: The kind that holds the identity.
+                          description: Resource kind that configures the provider's credentials.
                           required:
                           - group
                           - kind
@@ -108,31 +108,31 @@ spec:
                               description: API group of the identity kind.
                             kind:
                               type: string
-                              description: Identity kind.
+                              description: Name of the identity kind.
                             scope:
                               type: string
-                              description: 'Namespaced: identities live beside their ZoneClasses.'
+                              description: Must be Namespaced. An identity is in the same namespace as its ZoneClass.
                               default: Namespaced
                     zoneClass:
                       type: object
-                      description: Contract for ZoneClasses.
+                      description: Schemas and rules for ZoneClasses.
                       properties:
                         validationRules:
                           type: array
-                          description: CEL rules over the object.
+                          description: CEL rules that validate the object.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: One CEL rule over `self`.
+                            description: A CEL validation rule. The validated object is available as `self`.
                             required: &id001
                             - rule
                             properties:
                               rule:
                                 type: string
-                                description: CEL expression of type bool that must be true.
+                                description: CEL expression that must evaluate to true.
                               message:
                                 type: string
-                                description: What to tell the user when it is false.
+                                description: Error message reported when the rule fails.
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
@@ -145,7 +145,7 @@ spec:
                               properties:
                                 cel:
                                   type: string
-                                  description: CEL expression that gives the converted payload.
+                                  description: CEL expression that returns the converted payload.
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
@@ -154,14 +154,14 @@ spec:
                                   properties:
                                     clientConfig:
                                       type: object
-                                      description: How to reach the webhook.
+                                      description: Connection settings of the webhook.
                                       required: &id004
                                       - service
                                       - caBundle
                                       properties:
                                         service:
                                           type: object
-                                          description: The Service.
+                                          description: Service that hosts the webhook.
                                           required: &id005
                                           - namespace
                                           - name
@@ -184,17 +184,16 @@ spec:
                                               maximum: 65535
                                         caBundle:
                                           type: string
-                                          description: PEM certificates, base64, that the server's certificate must chain
-                                            to.
+                                          description: Base64-encoded PEM CA bundle used to verify the webhook's certificate.
                                     timeoutSeconds:
                                       type: integer
-                                      description: Seconds to wait for an answer.
+                                      description: Request timeout in seconds.
                                       default: 10
                                       minimum: 1
                                       maximum: 30
                         schemas:
                           type: object
-                          description: Payload schemas.
+                          description: Schemas of provider-specific fields.
                           properties:
                             parameters:
                               type: object
@@ -204,27 +203,27 @@ spec:
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
                     zone:
                       type: object
-                      description: Contract for Zones.
+                      description: Schemas and rules for Zones.
                       properties:
                         validationRules:
                           type: array
-                          description: CEL rules over the object.
+                          description: CEL rules that validate the object.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: One CEL rule over `self`.
+                            description: A CEL validation rule. The validated object is available as `self`.
                             required: *id001
                             properties:
                               rule:
                                 type: string
-                                description: CEL expression of type bool that must be true.
+                                description: CEL expression that must evaluate to true.
                               message:
                                 type: string
-                                description: What to tell the user when it is false.
+                                description: Error message reported when the rule fails.
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
@@ -236,7 +235,7 @@ spec:
                               properties:
                                 cel:
                                   type: string
-                                  description: CEL expression that gives the converted payload.
+                                  description: CEL expression that returns the converted payload.
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
@@ -244,12 +243,12 @@ spec:
                                   properties:
                                     clientConfig:
                                       type: object
-                                      description: How to reach the webhook.
+                                      description: Connection settings of the webhook.
                                       required: *id004
                                       properties:
                                         service:
                                           type: object
-                                          description: The Service.
+                                          description: Service that hosts the webhook.
                                           required: *id005
                                           properties:
                                             namespace:
@@ -270,21 +269,20 @@ spec:
                                               maximum: 65535
                                         caBundle:
                                           type: string
-                                          description: PEM certificates, base64, that the server's certificate must chain
-                                            to.
+                                          description: Base64-encoded PEM CA bundle used to verify the webhook's certificate.
                                     timeoutSeconds:
                                       type: integer
-                                      description: Seconds to wait for an answer.
+                                      description: Request timeout in seconds.
                                       default: 10
                                       minimum: 1
                                       maximum: 30
                         additionalConditionReasons:
                           type: array
-                          description: Reasons beside the core ones.
+                          description: Provider-specific condition reasons.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: A reason of the provider's own.
+                            description: A provider-specific condition reason.
                             required: &id007
                             - conditionType
                             - status
@@ -293,10 +291,10 @@ spec:
                             properties:
                               conditionType:
                                 type: string
-                                description: Accepted or Programmed.
+                                description: 'Condition type: Accepted or Programmed.'
                               status:
                                 type: string
-                                description: Status that the reason stands with.
+                                description: Condition status that the reason is reported with.
                                 enum: &id008
                                 - 'True'
                                 - 'False'
@@ -306,10 +304,10 @@ spec:
                                 description: The reason, in CamelCase.
                               description:
                                 type: string
-                                description: When it is given.
+                                description: Explanation of when the reason is reported.
                         schemas:
                           type: object
-                          description: Payload schemas.
+                          description: Schemas of provider-specific fields.
                           properties:
                             adoption:
                               type: object
@@ -318,7 +316,7 @@ spec:
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
                             statusProviderData:
                               type: object
@@ -327,29 +325,29 @@ spec:
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
                     recordSet:
                       type: object
-                      description: Contract for RecordSets.
+                      description: Schemas and rules for RecordSets.
                       required:
                       - supportedTypes
                       properties:
                         validationRules:
                           type: array
-                          description: CEL rules over the object.
+                          description: CEL rules that validate the object.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: One CEL rule over `self`.
+                            description: A CEL validation rule. The validated object is available as `self`.
                             required: *id001
                             properties:
                               rule:
                                 type: string
-                                description: CEL expression of type bool that must be true.
+                                description: CEL expression that must evaluate to true.
                               message:
                                 type: string
-                                description: What to tell the user when it is false.
+                                description: Error message reported when the rule fails.
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
@@ -361,7 +359,7 @@ spec:
                               properties:
                                 cel:
                                   type: string
-                                  description: CEL expression that gives the converted payload.
+                                  description: CEL expression that returns the converted payload.
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
@@ -369,12 +367,12 @@ spec:
                                   properties:
                                     clientConfig:
                                       type: object
-                                      description: How to reach the webhook.
+                                      description: Connection settings of the webhook.
                                       required: *id004
                                       properties:
                                         service:
                                           type: object
-                                          description: The Service.
+                                          description: Service that hosts the webhook.
                                           required: *id005
                                           properties:
                                             namespace:
@@ -395,44 +393,42 @@ spec:
                                               maximum: 65535
                                         caBundle:
                                           type: string
-                                          description: PEM certificates, base64, that the server's certificate must chain
-                                            to.
+                                          description: Base64-encoded PEM CA bundle used to verify the webhook's certificate.
                                     timeoutSeconds:
                                       type: integer
-                                      description: Seconds to wait for an answer.
+                                      description: Request timeout in seconds.
                                       default: 10
                                       minimum: 1
                                       maximum: 30
                         additionalConditionReasons:
                           type: array
-                          description: Reasons beside the core ones.
+                          description: Provider-specific condition reasons.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: A reason of the provider's own.
+                            description: A provider-specific condition reason.
                             required: *id007
                             properties:
                               conditionType:
                                 type: string
-                                description: Accepted or Programmed.
+                                description: 'Condition type: Accepted or Programmed.'
                               status:
                                 type: string
-                                description: Status that the reason stands with.
+                                description: Condition status that the reason is reported with.
                                 enum: *id008
                               reason:
                                 type: string
                                 description: The reason, in CamelCase.
                               description:
                                 type: string
-                                description: When it is given.
+                                description: Explanation of when the reason is reported.
                         supportedTypes:
                           type: array
-                          description: Record types that the provider can program.
+                          description: Record types that the provider supports.
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
-                            description: The types that have a body, spelled as in master files; `code` is the IANA RR TYPE
-                              number.
+                            description: The record types that a RecordSet supports.
                             enum:
                             - A
                             - AAAA
@@ -443,7 +439,7 @@ spec:
                             - NS
                         schemas:
                           type: object
-                          description: Payload schemas.
+                          description: Schemas of provider-specific fields.
                           properties:
                             options:
                               type: object
@@ -452,7 +448,7 @@ spec:
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
                             adoption:
                               type: object
@@ -461,7 +457,7 @@ spec:
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
                             statusProviderData:
                               type: object
@@ -470,15 +466,15 @@ spec:
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
                         disableValidations:
                           type: array
-                          description: Core validations that the provider switches off.
+                          description: Core validations that the provider disables.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: A core validation that the provider switches off.
+                            description: A core validation that the provider disables.
                             required: &id009
                             - name
                             - when
@@ -488,18 +484,18 @@ spec:
                                 description: Name of the validation.
                               when:
                                 type: string
-                                description: CEL expression of type bool; the validation is off where it is true.
+                                description: CEL expression. The validation is skipped when it evaluates to true.
                     zoneUnit:
                       type: object
-                      description: Contract for record sets of one owner name.
+                      description: Rules for RecordSets that share a DNS name.
                       properties:
                         disableValidations:
                           type: array
-                          description: Core validations that the provider switches off.
+                          description: Core validations that the provider disables.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: A core validation that the provider switches off.
+                            description: A core validation that the provider disables.
                             required: *id009
                             properties:
                               name:
@@ -507,42 +503,42 @@ spec:
                                 description: Name of the validation.
                               when:
                                 type: string
-                                description: CEL expression of type bool; the validation is off where it is true.
+                                description: CEL expression. The validation is skipped when it evaluates to true.
                         validationRules:
                           type: array
-                          description: CEL rules over pairs of record sets.
+                          description: CEL rules that validate each pair of RecordSets with the same DNS name.
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: One CEL rule over `self`.
+                            description: A CEL validation rule. The validated object is available as `self`.
                             required: *id001
                             properties:
                               rule:
                                 type: string
-                                description: CEL expression of type bool that must be true.
+                                description: CEL expression that must evaluate to true.
                               message:
                                 type: string
-                                description: What to tell the user when it is false.
+                                description: Error message reported when the rule fails.
                     recordWithdrawal:
                       type: object
-                      description: Present when the version can prove withdrawals.
+                      description: Set if this version supports RecordWithdrawals.
                       required:
                       - schemas
                       properties:
                         schemas:
                           type: object
-                          description: Payload schemas.
+                          description: Schemas of provider-specific fields.
                           required:
                           - statusProviderData
                           properties:
                             statusProviderData:
                               type: object
-                              description: Schema of the public evidence.
+                              description: Schema of status.provider.data.
                               required: *id006
                               properties:
                                 openAPIV3Schema:
                                   type: object
-                                  description: OpenAPI v3 schema; every property has a description.
+                                  description: OpenAPI v3 schema. Every property must have a description.
                                   x-kubernetes-preserve-unknown-fields: true
     additionalPrinterColumns:
     - name: Display

@@ -24,7 +24,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: Claim that a name must no longer point at an address; ready once that has been observed.
+        description: RecordWithdrawal verifies that a name no longer resolves to an IP address, so that the address can be
+          released.
         required:
         - spec
         properties:
@@ -38,24 +39,24 @@ spec:
             type: object
           spec:
             type: object
-            description: What the RecordWithdrawal says.
+            description: Desired state of the RecordWithdrawal.
             properties:
               zoneRef:
                 type: object
-                description: Zone that the name belongs to; immutable.
+                description: Zone that contains the name. Immutable.
                 properties:
                   namespace:
                     type: string
-                    description: Namespace of the object; defaults to that of the referrer.
+                    description: Namespace of the referenced object. Defaults to the local namespace.
                   name:
                     type: string
-                    description: Name of the object.
+                    description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               provider:
                 type: object
-                description: Provider and version that this claim is written for, as in its zone; immutable.
+                description: Provider and version that this spec uses. The provider must match the Zone's. Immutable.
                 properties:
                   name:
                     type: string
@@ -68,13 +69,13 @@ spec:
                   message: is immutable
               name:
                 type: string
-                description: 'Name relative to the zone: @ for the apex, *, *.rel or rel; lowercase; immutable.'
+                description: Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               address:
                 type: string
-                description: IPv4 or IPv6 address in canonical form that the name must not point at; immutable.
+                description: Canonical IPv4 or IPv6 address that the name must no longer resolve to. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
@@ -89,29 +90,29 @@ spec:
               message: address is immutable
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the RecordWithdrawal. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that the conditions speak of.
+                description: Generation that this status is based on.
                 minimum: 0
               provider:
                 type: object
-                description: Public evidence of the observation.
+                description: Verification evidence from the provider.
                 properties:
                   data:
                     type: object
-                    description: Public facts about the object; their schema stands in the Provider.
+                    description: Data reported by the provider. The Provider defines the schema.
                     x-kubernetes-preserve-unknown-fields: true
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -119,28 +120,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
     additionalPrinterColumns:
     - name: Zone

@@ -22,7 +22,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: How the zones of a kind are provided, and from which namespaces they may be claimed.
+        description: ZoneClass selects and configures the provider for a set of Zones, and controls which namespaces may use
+          it.
         required:
         - spec
         properties:
@@ -36,11 +37,11 @@ spec:
             type: object
           spec:
             type: object
-            description: What the ZoneClass says.
+            description: Desired state of the ZoneClass.
             properties:
               provider:
                 type: object
-                description: Provider and version that the parameters are written for; immutable.
+                description: Provider and version that the parameters use. Immutable.
                 properties:
                   name:
                     type: string
@@ -53,24 +54,25 @@ spec:
                   message: is immutable
               controllerName:
                 type: string
-                description: Controller that serves the class, such as hosted.dns.appthrust.io/controller; immutable.
+                description: Controller that manages the class, such as hosted.dns.appthrust.io/controller. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               identityRef:
                 type: object
-                description: Identity of the provider; required exactly when the Provider version has an identity kind.
+                description: Identity with the provider's credentials. Required if the Provider version declares an identity
+                  kind, forbidden otherwise.
                 properties:
                   name:
                     type: string
                     description: Name of the provider's identity object.
               parameters:
                 type: object
-                description: Settings of the provider; their schema stands in the Provider.
+                description: Provider-specific parameters. The Provider defines the schema.
                 x-kubernetes-preserve-unknown-fields: true
               allowedZones:
                 type: object
-                description: Who may claim zones of this class; the own namespace when left out.
+                description: Zones that may use this class. Defaults to those in the same namespace.
                 properties:
                   namespaces:
                     type: object
@@ -78,12 +80,12 @@ spec:
                     properties:
                       from:
                         type: string
-                        description: Same for the class's own namespace, Selector for those with matching labels, All for
-                          every one.
+                        description: 'Namespaces to allow: Same (that of the ZoneClass), Selector (those matching selector)
+                          or All.'
                         default: Same
                       selector:
                         type: object
-                        description: 'Labels of the namespaces; needed with from: Selector and only then.'
+                        description: Namespace label selector. Required if from is Selector, forbidden otherwise.
                         properties:
                           matchLabels:
                             type: object
@@ -92,15 +94,15 @@ spec:
                               type: string
                           matchExpressions:
                             type: array
-                            description: Requirements that must all hold.
+                            description: Requirements that must all match.
                             x-kubernetes-list-type: atomic
                             items:
                               type: object
-                              description: One `metav1.LabelSelectorRequirement`.
+                              description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
                               properties:
                                 key:
                                   type: string
-                                  description: Label key that the requirement speaks of.
+                                  description: Label key that the requirement applies to.
                                 operator:
                                   type: string
                                   description: In, NotIn, Exists or DoesNotExist.
@@ -120,7 +122,7 @@ spec:
                       properties:
                         selector:
                           type: object
-                          description: Labels of the namespaces; must not be empty.
+                          description: Namespace label selector. Must not be empty.
                           properties:
                             matchLabels:
                               type: object
@@ -129,15 +131,15 @@ spec:
                                 type: string
                             matchExpressions:
                               type: array
-                              description: Requirements that must all hold.
+                              description: Requirements that must all match.
                               x-kubernetes-list-type: atomic
                               items:
                                 type: object
-                                description: One `metav1.LabelSelectorRequirement`.
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
                                 properties:
                                   key:
                                     type: string
-                                    description: Label key that the requirement speaks of.
+                                    description: Label key that the requirement applies to.
                                   operator:
                                     type: string
                                     description: In, NotIn, Exists or DoesNotExist.
@@ -155,16 +157,16 @@ spec:
                             type: string
                   adoption:
                     type: object
-                    description: Namespaces whose Zones may set spec.adoption. If omitted, all that may use the class.
+                    description: Namespaces whose Zones may set spec.adoption. Defaults to all allowed namespaces.
                     properties:
                       from:
                         type: string
-                        description: Same for the class's own namespace, Selector for those with matching labels, All for
-                          every one.
+                        description: 'Namespaces to allow: Same (that of the ZoneClass), Selector (those matching selector)
+                          or All.'
                         default: Same
                       selector:
                         type: object
-                        description: 'Labels of the namespaces; needed with from: Selector and only then.'
+                        description: Namespace label selector. Required if from is Selector, forbidden otherwise.
                         properties:
                           matchLabels:
                             type: object
@@ -173,15 +175,15 @@ spec:
                               type: string
                           matchExpressions:
                             type: array
-                            description: Requirements that must all hold.
+                            description: Requirements that must all match.
                             x-kubernetes-list-type: atomic
                             items:
                               type: object
-                              description: One `metav1.LabelSelectorRequirement`.
+                              description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
                               properties:
                                 key:
                                   type: string
-                                  description: Label key that the requirement speaks of.
+                                  description: Label key that the requirement applies to.
                                 operator:
                                   type: string
                                   description: In, NotIn, Exists or DoesNotExist.
@@ -193,13 +195,14 @@ spec:
                                     type: string
               changeGuard:
                 type: object
-                description: Holds a step that would delete or change too many of a zone's programmed record sets until the
-                  Zone carries the annotation dns.appthrust.io/confirm-change with the hash from its Programmed condition.
-                  No guard when left out.
+                description: Blocks changes that delete or modify too many of a zone's record sets. To confirm such a change,
+                  set the Zone's dns.appthrust.io/confirm-change annotation to the hash in its Programmed condition. Disabled
+                  if omitted.
                 properties:
                   maxPercent:
                     type: integer
-                    description: Share of a zone's programmed record sets, 1 to 100, that one step may delete or change.
+                    description: Maximum percentage (1 to 100) of programmed record sets that may be deleted or modified at
+                      once.
                     default: 30
                   minRecords:
                     type: integer
@@ -212,21 +215,21 @@ spec:
               message: controllerName is immutable
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the ZoneClass. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that the conditions speak of.
+                description: Generation that this status is based on.
                 minimum: 0
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -234,28 +237,28 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
     additionalPrinterColumns:
     - name: Provider

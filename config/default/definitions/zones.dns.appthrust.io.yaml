@@ -22,7 +22,7 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: Claim to a DNS zone.
+        description: Zone declares a DNS zone.
         required:
         - spec
         properties:
@@ -36,30 +36,30 @@ spec:
             type: object
           spec:
             type: object
-            description: What the Zone says.
+            description: Desired state of the Zone.
             properties:
               domainName:
                 type: string
-                description: 'Apex of the zone: lowercase ASCII, no trailing dot, xn-- for IDN; immutable.'
+                description: Domain name in lowercase ASCII, without a trailing dot. Use Punycode for IDNs. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               zoneClassRef:
                 type: object
-                description: ZoneClass that provides the zone; immutable.
+                description: ZoneClass that the zone uses. Immutable.
                 properties:
                   namespace:
                     type: string
-                    description: Namespace of the object; defaults to that of the referrer.
+                    description: Namespace of the referenced object. Defaults to the local namespace.
                   name:
                     type: string
-                    description: Name of the object.
+                    description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable
               provider:
                 type: object
-                description: Provider and version that this claim is written for, as in its class; immutable.
+                description: Provider and version that this spec uses. The provider must match the ZoneClass's. Immutable.
                 properties:
                   name:
                     type: string
@@ -72,23 +72,23 @@ spec:
                   message: is immutable
               adoption:
                 type: object
-                description: Existing zone of the provider to take over; its schema stands in the Provider.
+                description: Existing zone to adopt from the provider. The Provider defines the schema.
                 x-kubernetes-preserve-unknown-fields: true
               allowedRecordSets:
                 type: array
-                description: Grants to RecordSets of other namespaces; the own namespace needs none.
+                description: Grants for RecordSets in other namespaces. The Zone's own namespace is always allowed.
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: One grant to RecordSets of other namespaces; grants are alternatives.
+                  description: A grant that lets other namespaces create RecordSets in the zone.
                   properties:
                     namespaces:
                       type: object
-                      description: Namespaces that may attach record sets.
+                      description: Namespaces that may create RecordSets in the zone.
                       properties:
                         selector:
                           type: object
-                          description: Labels of the namespaces; an empty selector is refused.
+                          description: Namespace label selector. Must not be empty.
                           properties:
                             matchLabels:
                               type: object
@@ -97,15 +97,15 @@ spec:
                                 type: string
                             matchExpressions:
                               type: array
-                              description: Requirements that must all hold.
+                              description: Requirements that must all match.
                               x-kubernetes-list-type: atomic
                               items:
                                 type: object
-                                description: One `metav1.LabelSelectorRequirement`.
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
                                 properties:
                                   key:
                                     type: string
-                                    description: Label key that the requirement speaks of.
+                                    description: Label key that the requirement applies to.
                                   operator:
                                     type: string
                                     description: In, NotIn, Exists or DoesNotExist.
@@ -117,7 +117,7 @@ spec:
                                       type: string
                     records:
                       type: array
-                      description: Names and types they may attach, as alternatives.
+                      description: Allowed names and types. A RecordSet must match one entry.
                       x-kubernetes-list-type: atomic
                       items:
                         type: object
@@ -129,7 +129,7 @@ spec:
                             properties:
                               pattern:
                                 type: string
-                                description: 'RE2 expression that the whole relative name must match: @, *, *.foo or www.'
+                                description: RE2 pattern that must match the entire relative name, such as www, @ or *.apps.
                           types:
                             type: array
                             description: Record types that the grant covers.
@@ -145,21 +145,21 @@ spec:
               message: provider is immutable
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the Zone. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation that the conditions speak of.
+                description: Generation that this status is based on.
                 minimum: 0
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -167,42 +167,42 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
               nameServers:
                 type: array
-                description: Names of the zone's authoritative servers, to be delegated to.
+                description: Authoritative name servers to delegate the zone to.
                 x-kubernetes-list-type: set
                 items:
                   type: string
               provider:
                 type: object
-                description: Provider's public facts about the zone.
+                description: Provider-specific status of the zone.
                 properties:
                   data:
                     type: object
-                    description: Public facts about the object; their schema stands in the Provider.
+                    description: Data reported by the provider. The Provider defines the schema.
                     x-kubernetes-preserve-unknown-fields: true
     additionalPrinterColumns:
     - name: Domain

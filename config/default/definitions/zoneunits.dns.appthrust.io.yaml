@@ -22,8 +22,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: 'Ledger of one zone: what the provider has to make true and what it made of it. Written by controllers
-          only.'
+        description: ZoneUnit combines a Zone and its accepted RecordSets into the desired state for a provider, and records
+          the provider's results. Only controllers write it.
         required:
         - spec
         properties:
@@ -37,14 +37,14 @@ spec:
             type: object
           spec:
             type: object
-            description: What the ZoneUnit says.
+            description: Desired state of the ZoneUnit.
             required:
             - provider
             - zone
             properties:
               provider:
                 type: object
-                description: Provider and storage version that payloads are written for.
+                description: Provider and its storage version.
                 required:
                 - name
                 - version
@@ -60,7 +60,7 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
               zone:
                 type: object
-                description: The zone.
+                description: Desired state of the zone.
                 required:
                 - ref
                 - observedGeneration
@@ -69,7 +69,7 @@ spec:
                 properties:
                   ref:
                     type: object
-                    description: The Zone that the ledger belongs to.
+                    description: Zone that this ZoneUnit belongs to.
                     required: &id001
                     - namespace
                     - name
@@ -85,17 +85,17 @@ spec:
                       message: is immutable
                   observedGeneration:
                     type: integer
-                    description: Generation of the Zone that was composed.
+                    description: Generation of the Zone that this entry is based on.
                     minimum: 0
                   domainName:
                     type: string
-                    description: Apex of the zone.
+                    description: Domain name of the zone.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: is immutable
                   zoneClassRef:
                     type: object
-                    description: The ZoneClass that provides the zone.
+                    description: ZoneClass that the zone uses.
                     required: *id001
                     properties:
                       namespace:
@@ -109,7 +109,7 @@ spec:
                       message: is immutable
                   adoption:
                     type: object
-                    description: Existing zone to take over, in the storage version of the Provider.
+                    description: Existing zone to adopt, in the Provider's storage version.
                     x-kubernetes-preserve-unknown-fields: true
                   parentRefs:
                     type: array
@@ -118,7 +118,7 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: object
-                      description: An object by namespace and name.
+                      description: A reference to an object by namespace and name.
                       required: *id001
                       properties:
                         namespace:
@@ -129,7 +129,7 @@ spec:
                           description: Name of the object.
               part:
                 type: integer
-                description: Number of this part; 0 carries the zone itself.
+                description: Part number. Large zones are split into parts; part 0 is the primary.
                 default: 0
                 minimum: 0
                 x-kubernetes-validations:
@@ -137,20 +137,20 @@ spec:
                   message: is immutable
               parts:
                 type: array
-                description: Numbers of the further parts that exist, on part 0 only.
+                description: Numbers of the zone's other parts. Set only on part 0.
                 x-kubernetes-list-type: set
                 items:
                   type: integer
               recordSets:
                 type: array
-                description: Record sets that the zone owns and this part holds.
+                description: Record sets assigned to this part.
                 x-kubernetes-list-map-keys:
                 - recordSetNamespace
                 - recordSetName
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One record set that the zone owns, as composed from its claim.
+                  description: The desired state of one record set, copied from an accepted RecordSet.
                   required:
                   - name
                   - observedGeneration
@@ -160,62 +160,62 @@ spec:
                   properties:
                     a:
                       type: object
-                      description: Body of an A record set.
+                      description: Record data for type A.
                       required:
                       - addresses
                       properties:
                         addresses:
                           type: array
-                          description: IPv4 addresses in dotted decimal form, each once.
+                          description: Unique IPv4 addresses in dotted decimal form.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     aaaa:
                       type: object
-                      description: Body of an AAAA record set.
+                      description: Record data for type AAAA.
                       required:
                       - addresses
                       properties:
                         addresses:
                           type: array
-                          description: IPv6 addresses, each once however it is spelled.
+                          description: Unique IPv6 addresses. Different notations of one address count as duplicates.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     txt:
                       type: object
-                      description: Body of a TXT record set.
+                      description: Record data for type TXT.
                       required:
                       - values
                       properties:
                         values:
                           type: array
-                          description: Texts of 1 to 4000 octets each, written without quotes; longer texts than 255 octets
-                            are split on the wire.
+                          description: Unquoted values of 1 to 4000 octets. Values over 255 octets are split into multiple
+                            strings automatically.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
                     cname:
                       type: object
-                      description: Body of a CNAME record set.
+                      description: Record data for type CNAME.
                       required:
                       - target
                       properties:
                         target:
                           type: string
-                          description: 'The name that the owner is an alias of: absolute, lowercase, no trailing dot.'
+                          description: 'The target of the alias: an absolute, lowercase name without a trailing dot.'
                     mx:
                       type: object
-                      description: Body of an MX record set.
+                      description: Record data for type MX.
                       required:
                       - records
                       properties:
                         records:
                           type: array
-                          description: Mail exchanges, each pair of preference and exchange once.
+                          description: MX records. Each pair of preference and exchange must be unique.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
@@ -227,27 +227,27 @@ spec:
                             properties:
                               preference:
                                 type: integer
-                                description: Preference of this exchange among the others; the lowest is tried first.
+                                description: Priority of this mail server. Lower values are tried first.
                                 minimum: 0
                                 maximum: 65535
                               exchange:
                                 type: string
-                                description: Host that accepts mail for the owner, or "." alone with preference 0 for none
-                                  (RFC 7505).
+                                description: Host name of the mail server. A single record with "." and preference 0 disables
+                                  mail (RFC 7505).
                     caa:
                       type: object
-                      description: Body of a CAA record set.
+                      description: Record data for type CAA.
                       required:
                       - records
                       properties:
                         records:
                           type: array
-                          description: Restrictions, each triple of flags, tag and value once.
+                          description: CAA records. Each combination of flags, tag and value must be unique.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
                             type: object
-                            description: One certification authority restriction (RFC 8659).
+                            description: A Certification Authority Authorization record (RFC 8659).
                             required:
                             - flags
                             - tag
@@ -266,13 +266,13 @@ spec:
                                 description: Property value, written without quotes.
                     ns:
                       type: object
-                      description: 'Body of an NS record set: the delegation of a child zone.'
+                      description: Record data for type NS, which delegates a child zone.
                       required:
                       - nameServers
                       properties:
                         nameServers:
                           type: array
-                          description: 'Names of the servers of the child zone: absolute, lowercase, no trailing dot.'
+                          description: 'Host names of the child zone''s name servers: absolute, lowercase, no trailing dot.'
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:
@@ -285,7 +285,7 @@ spec:
                       description: Name of the RecordSet.
                     observedGeneration:
                       type: integer
-                      description: Generation of the RecordSet that was composed.
+                      description: Generation of the RecordSet that this entry is based on.
                       minimum: 0
                     name:
                       type: string
@@ -308,31 +308,30 @@ spec:
                       maximum: 2147483647
                     options:
                       type: object
-                      description: Settings of the provider, in the storage version of the Provider.
+                      description: Provider-specific options, in the Provider's storage version.
                       x-kubernetes-preserve-unknown-fields: true
                     adoption:
                       type: object
-                      description: Existing records to take over, in the storage version of the Provider.
+                      description: Existing records to adopt, in the Provider's storage version.
                       x-kubernetes-preserve-unknown-fields: true
                     allowed:
                       type: boolean
-                      description: 'False when a policy no longer allows the records: they are neither created nor changed,
-                        nor deleted.'
+                      description: Whether policy still allows the RecordSet. If false, the provider leaves the records unchanged.
                       default: true
                     deletionRequested:
                       type: boolean
-                      description: True when the provider has to delete the records.
+                      description: Whether the provider must delete the records.
                       default: false
               withdrawals:
                 type: array
-                description: Names that must not point at an address any more, on part 0 only.
+                description: RecordWithdrawals to verify. Set only on part 0.
                 x-kubernetes-list-map-keys:
                 - claimNamespace
                 - claimName
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One withdrawal to observe, as composed from its claim.
+                  description: A RecordWithdrawal for the provider to verify.
                   required:
                   - address
                   - claimGeneration
@@ -353,27 +352,27 @@ spec:
                       description: UID of the RecordWithdrawal.
                     claimGeneration:
                       type: integer
-                      description: Generation of the RecordWithdrawal that was composed.
+                      description: Generation of the RecordWithdrawal that this entry is based on.
                       minimum: 0
                     name:
                       type: string
                       description: Name relative to the zone.
                     type:
                       type: string
-                      description: 'Type of the records that give such an address: A or AAAA.'
+                      description: 'Record type of the address: A or AAAA.'
                       enum:
                       - A
                       - AAAA
                     address:
                       type: string
-                      description: Address that the name must not point at.
+                      description: IP address that the name must no longer resolve to.
                     allowed:
                       type: boolean
-                      description: 'False when the claim is not accepted: nothing is observed for it.'
+                      description: Whether the RecordWithdrawal is accepted. If false, it is not verified.
                       default: true
                     waiver:
                       type: object
-                      description: The operator's release of the address, when there is one.
+                      description: Waiver that releases the address, if any.
                       required:
                       - namespace
                       - name
@@ -392,11 +391,11 @@ spec:
                           description: UID of the RecordWithdrawalWaiver.
                         specDigest:
                           type: string
-                          description: Digest of the claim's spec that it waives.
+                          description: Digest of the waived RecordWithdrawal's spec.
                           pattern: ^sha256:[0-9a-f]{64}$
                         reservationRef:
                           type: object
-                          description: What holds the address until its release.
+                          description: Object that reserves the address until it is released.
                           required:
                           - group
                           - kind
@@ -423,21 +422,21 @@ spec:
               message: part is immutable
           status:
             type: object
-            description: What is so, written by controllers.
+            description: Observed state of the ZoneUnit. Written by controllers.
             properties:
               observedGeneration:
                 type: integer
-                description: Generation of this part that was judged.
+                description: Generation that this status is based on.
                 minimum: 0
               conditions:
                 type: array
-                description: What is so, one entry for each condition type.
+                description: Current conditions, one per type.
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One `metav1.Condition`.
+                  description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                   required:
                   - reason
                   - status
@@ -445,50 +444,50 @@ spec:
                   properties:
                     type:
                       type: string
-                      description: What the condition speaks of, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                     status:
                       type: string
-                      description: True, False or Unknown.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum: &id002
                       - 'True'
                       - 'False'
                       - Unknown
                     observedGeneration:
                       type: integer
-                      description: Generation of the object that the condition was decided for.
+                      description: The metadata.generation that the condition is based on.
                       minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time
-                      description: When the status last changed (RFC 3339).
+                      description: Time of the last status change (RFC 3339).
                     reason:
                       type: string
-                      description: Why, as one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                     message:
                       type: string
-                      description: Why, as a sentence for people.
+                      description: Human-readable explanation of the status.
                       maxLength: 32768
               provider:
                 type: object
-                description: Provider's notes about the whole zone.
+                description: Provider state for the entire zone.
                 properties:
                   state:
                     type: object
-                    description: Private notes of the provider's controller.
+                    description: Internal state of the provider's controller.
                     x-kubernetes-preserve-unknown-fields: true
               zone:
                 type: object
-                description: Result for the zone, on part 0 only.
+                description: Result for the zone. Set only on part 0.
                 properties:
                   conditions:
                     type: array
-                    description: What is so, one entry for each condition type.
+                    description: Current conditions, one per type.
                     x-kubernetes-list-map-keys:
                     - type
                     x-kubernetes-list-type: map
                     items:
                       type: object
-                      description: One `metav1.Condition`.
+                      description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                       required:
                       - reason
                       - status
@@ -496,25 +495,25 @@ spec:
                       properties:
                         type:
                           type: string
-                          description: What the condition speaks of, in CamelCase.
+                          description: Type of the condition, in CamelCase.
                         status:
                           type: string
-                          description: True, False or Unknown.
+                          description: 'Status of the condition: True, False or Unknown.'
                           enum: *id002
                         observedGeneration:
                           type: integer
-                          description: Generation of the object that the condition was decided for.
+                          description: The metadata.generation that the condition is based on.
                           minimum: 0
                         lastTransitionTime:
                           type: string
                           format: date-time
-                          description: When the status last changed (RFC 3339).
+                          description: Time of the last status change (RFC 3339).
                         reason:
                           type: string
-                          description: Why, as one CamelCase word for programs.
+                          description: Machine-readable reason for the status, in CamelCase.
                         message:
                           type: string
-                          description: Why, as a sentence for people.
+                          description: Human-readable explanation of the status.
                           maxLength: 32768
                   nameServers:
                     type: array
@@ -524,15 +523,15 @@ spec:
                       type: string
                   provider:
                     type: object
-                    description: Provider's facts about the zone.
+                    description: Provider-specific status of the zone.
                     properties:
                       data:
                         type: object
-                        description: Public facts, projected to the claim.
+                        description: Data copied to the status of the Zone or RecordSet.
                         x-kubernetes-preserve-unknown-fields: true
                       state:
                         type: object
-                        description: Private notes of the provider's controller.
+                        description: Internal state of the provider's controller.
                         x-kubernetes-preserve-unknown-fields: true
               recordSets:
                 type: array
@@ -557,17 +556,17 @@ spec:
                       description: Name of the RecordSet.
                     observedGeneration:
                       type: integer
-                      description: Generation of the composed item that was judged.
+                      description: Generation of the RecordSet that this result is based on.
                       minimum: 0
                     conditions:
                       type: array
-                      description: What is so, one entry for each condition type.
+                      description: Current conditions, one per type.
                       x-kubernetes-list-map-keys:
                       - type
                       x-kubernetes-list-type: map
                       items:
                         type: object
-                        description: One `metav1.Condition`.
+                        description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                         required:
                         - reason
                         - status
@@ -575,41 +574,41 @@ spec:
                         properties:
                           type:
                             type: string
-                            description: What the condition speaks of, in CamelCase.
+                            description: Type of the condition, in CamelCase.
                           status:
                             type: string
-                            description: True, False or Unknown.
+                            description: 'Status of the condition: True, False or Unknown.'
                             enum: *id002
                           observedGeneration:
                             type: integer
-                            description: Generation of the object that the condition was decided for.
+                            description: The metadata.generation that the condition is based on.
                             minimum: 0
                           lastTransitionTime:
                             type: string
                             format: date-time
-                            description: When the status last changed (RFC 3339).
+                            description: Time of the last status change (RFC 3339).
                           reason:
                             type: string
-                            description: Why, as one CamelCase word for programs.
+                            description: Machine-readable reason for the status, in CamelCase.
                           message:
                             type: string
-                            description: Why, as a sentence for people.
+                            description: Human-readable explanation of the status.
                             maxLength: 32768
                     provider:
                       type: object
-                      description: Provider's facts about the records.
+                      description: Provider-specific status of the records.
                       properties:
                         data:
                           type: object
-                          description: Public facts, projected to the claim.
+                          description: Data copied to the status of the Zone or RecordSet.
                           x-kubernetes-preserve-unknown-fields: true
                         state:
                           type: object
-                          description: Private notes of the provider's controller.
+                          description: Internal state of the provider's controller.
                           x-kubernetes-preserve-unknown-fields: true
               withdrawals:
                 type: array
-                description: Results for the withdrawals, on part 0 only.
+                description: Results for the withdrawals. Set only on part 0.
                 x-kubernetes-list-map-keys:
                 - claimNamespace
                 - claimName
@@ -639,7 +638,7 @@ spec:
                       minimum: 0
                     zoneClass:
                       type: object
-                      description: The ZoneClass that the observation was made under.
+                      description: Revision of the ZoneClass used for the verification.
                       required:
                       - uid
                       - generation
@@ -653,7 +652,7 @@ spec:
                           minimum: 0
                     waiver:
                       type: object
-                      description: The waiver that was taken into account.
+                      description: Waiver that was applied, if any.
                       required:
                       - namespace
                       - name
@@ -672,11 +671,11 @@ spec:
                           description: UID of the RecordWithdrawalWaiver.
                         specDigest:
                           type: string
-                          description: Digest of the claim's spec that it waives.
+                          description: Digest of the waived RecordWithdrawal's spec.
                           pattern: ^sha256:[0-9a-f]{64}$
                         reservationRef:
                           type: object
-                          description: What holds the address until its release.
+                          description: Object that reserves the address until it is released.
                           required:
                           - group
                           - kind
@@ -700,13 +699,13 @@ spec:
                               description: UID of the object.
                     conditions:
                       type: array
-                      description: What is so, one entry for each condition type.
+                      description: Current conditions, one per type.
                       x-kubernetes-list-map-keys:
                       - type
                       x-kubernetes-list-type: map
                       items:
                         type: object
-                        description: One `metav1.Condition`.
+                        description: One aspect of the current state of an object, in the format of `metav1.Condition`.
                         required:
                         - reason
                         - status
@@ -714,37 +713,37 @@ spec:
                         properties:
                           type:
                             type: string
-                            description: What the condition speaks of, in CamelCase.
+                            description: Type of the condition, in CamelCase.
                           status:
                             type: string
-                            description: True, False or Unknown.
+                            description: 'Status of the condition: True, False or Unknown.'
                             enum: *id002
                           observedGeneration:
                             type: integer
-                            description: Generation of the object that the condition was decided for.
+                            description: The metadata.generation that the condition is based on.
                             minimum: 0
                           lastTransitionTime:
                             type: string
                             format: date-time
-                            description: When the status last changed (RFC 3339).
+                            description: Time of the last status change (RFC 3339).
                           reason:
                             type: string
-                            description: Why, as one CamelCase word for programs.
+                            description: Machine-readable reason for the status, in CamelCase.
                           message:
                             type: string
-                            description: Why, as a sentence for people.
+                            description: Human-readable explanation of the status.
                             maxLength: 32768
                     provider:
                       type: object
-                      description: What the provider saw.
+                      description: Provider-specific status.
                       properties:
                         data:
                           type: object
-                          description: Public evidence, projected to the claim.
+                          description: Verification evidence, copied to the RecordWithdrawal's status.
                           x-kubernetes-preserve-unknown-fields: true
                         state:
                           type: object
-                          description: Private notes of the provider's controller.
+                          description: Internal state of the provider's controller.
                           x-kubernetes-preserve-unknown-fields: true
     additionalPrinterColumns:
     - name: Domain

@@ -5,7 +5,7 @@ metadata:
 spec:
   display:
     name: External
-    description: 'Zones that somebody else edits: the product asks their servers and says what is still missing.'
+    description: Monitors externally managed zones with DNS queries and reports missing or incorrect records.
   versions:
   - name: v1alpha1
     served: true
@@ -19,37 +19,37 @@ spec:
             properties:
               nameServers:
                 type: array
-                description: Servers to ask, each an address or a name, with :port if it is not 53; when left out, those that
-                  the delegation of the zone leads to.
+                description: Name servers to query, each an IP address or host name with an optional :port. Defaults to the
+                  servers in the zone's delegation.
                 maxItems: 32
                 x-kubernetes-list-type: atomic
                 items:
                   type: string
               resolvers:
                 type: array
-                description: Addresses of resolvers that find the delegation and the addresses of servers, with :port if it
-                  is not 53; when left out, those of the controller's host.
+                description: Recursive resolvers used to discover name servers, each an IP address with an optional :port.
+                  Defaults to the controller's system resolvers.
                 maxItems: 8
                 x-kubernetes-list-type: atomic
                 items:
                   type: string
               probeInterval:
                 type: string
-                description: Time between two looks at all servers, such as 60s or 5m; 10s or more.
+                description: How often to query the name servers, such as 60s or 5m. The minimum is 10s.
                 default: 60s
                 pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$
               probeTimeout:
                 type: string
-                description: Time that a server has to answer one question, 1s to 30s.
+                description: Timeout for each DNS query, from 1s to 30s.
                 default: 5s
                 pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$
               requireAllServers:
                 type: boolean
-                description: Whether every server must serve a record set before it counts as programmed, or one is enough.
+                description: If true, a RecordSet is Programmed only when all servers serve it. If false, one is enough.
                 default: true
               deletionPolicy:
                 type: string
-                description: Observe waits until no server serves a deleted record set any more, Forget does not look.
+                description: Observe blocks RecordSet deletion until no server serves its records. Forget does not wait.
                 enum:
                 - Observe
                 - Forget
@@ -59,16 +59,16 @@ spec:
         adoption:
           openAPIV3Schema:
             type: object
-            description: External zones are never changed, so there is nothing to take over.
+            description: Must be empty. The external provider does not adopt zones.
             properties: {}
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Public facts about an external zone.
+            description: Observed state of an external zone.
             properties:
               servers:
                 type: array
-                description: The servers that were asked, and what they have.
+                description: Results for each queried name server.
                 maxItems: 64
                 x-kubernetes-list-type: atomic
                 items:
@@ -80,13 +80,13 @@ spec:
                   properties:
                     server:
                       type: string
-                      description: 'The server: its name, with its address when it has several.'
+                      description: Server name, followed by the address if it has several.
                     answer:
                       type: string
-                      description: NOERROR when it speaks for the zone, or what it said instead.
+                      description: NOERROR if the server is authoritative for the zone, otherwise the failure.
                     serial:
                       type: integer
-                      description: Serial of the zone that it has.
+                      description: SOA serial returned by the server.
                       minimum: 0
     recordSet:
       supportedTypes:
@@ -101,21 +101,21 @@ spec:
         options:
           openAPIV3Schema:
             type: object
-            description: External record sets have no settings beyond the core ones.
+            description: Must be empty. The external provider has no RecordSet options.
             properties: {}
         adoption:
           openAPIV3Schema:
             type: object
-            description: External records are never changed, so there is nothing to take over.
+            description: Must be empty. The external provider does not adopt records.
             properties: {}
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Public facts about an external record set.
+            description: Observed state of an external record set.
             properties:
               pending:
                 type: array
-                description: Zone file lines that a person has yet to put into the zone; comments say what to take out.
+                description: Zone file lines to add to the zone. Comment lines list records to remove.
                 maxItems: 128
                 x-kubernetes-list-type: atomic
                 items:
@@ -129,12 +129,12 @@ spec:
             properties:
               servers:
                 type: array
-                description: What each server said, of the first ones when there are many.
+                description: Response of each name server. The list is truncated if there are many.
                 maxItems: 32
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: What one server said.
+                  description: The response of one name server.
                   required:
                   - server
                   - rcode
@@ -142,15 +142,15 @@ spec:
                   properties:
                     server:
                       type: string
-                      description: The server that was asked.
+                      description: Name server that was queried.
                     rcode:
                       type: string
-                      description: RCODE of its answer, or why there was none.
+                      description: RCODE of the response, or a code for why the query failed.
                     observedTime:
                       type: string
                       format: date-time
-                      description: When it was asked (RFC 3339).
+                      description: Time of the query (RFC 3339).
               serial:
                 type: integer
-                description: Serial of the zone that the servers had.
+                description: SOA serial of the zone when it was queried.
                 minimum: 0

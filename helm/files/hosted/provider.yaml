@@ -5,7 +5,7 @@ metadata:
 spec:
   display:
     name: Hosted
-    description: Zones served by the product's own authoritative name servers, without an account anywhere.
+    description: Serves zones from the built-in authoritative name servers. No cloud account is required.
   versions:
   - name: v1alpha1
     served: true
@@ -29,7 +29,7 @@ spec:
                 x-kubernetes-list-type: map
                 items:
                   type: object
-                  description: One apex name server of the class's zones.
+                  description: A name server in the apex NS set.
                   required:
                   - name
                   properties:
@@ -39,7 +39,7 @@ spec:
                       pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?([.][a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$
                     addresses:
                       type: array
-                      description: IPv4 and IPv6 addresses, needed when the name lies inside the zone.
+                      description: IPv4 and IPv6 addresses. Required if the server's name is inside the zone.
                       x-kubernetes-list-type: set
                       items:
                         type: string
@@ -47,17 +47,17 @@ spec:
                         pattern: ^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$
               soa:
                 type: object
-                description: Start of authority values of the zones.
+                description: SOA record fields for zones of this class.
                 properties:
                   refresh:
                     type: integer
-                    description: Seconds between the refresh checks of secondaries.
+                    description: Interval in seconds at which secondaries check for changes.
                     default: 7200
                     minimum: 1
                     maximum: 2147483647
                   retry:
                     type: integer
-                    description: Seconds before a secondary repeats a failed refresh.
+                    description: Seconds before a secondary retries a failed refresh.
                     default: 900
                     minimum: 1
                     maximum: 2147483647
@@ -75,25 +75,25 @@ spec:
                     maximum: 2147483647
                   mname:
                     type: string
-                    description: Primary name server in the SOA record; the first of nameServers when left out.
+                    description: Primary name server in the SOA record. Defaults to the first entry in nameServers.
                     pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?([.][a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$
                   rname:
                     type: string
-                    description: Mailbox of the person responsible, as a domain name; hostmaster.<zone> when left out.
+                    description: Administrator's mailbox, written as a domain name. Defaults to hostmaster.<zone>.
                     pattern: ^_?[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?([.]_?[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$
                   minimum:
                     type: integer
-                    description: Same as negativeTTL; give one of them.
+                    description: Alias for negativeTTL. Set only one of the two.
                     minimum: 0
                     maximum: 2147483647
               negativeTTL:
                 type: integer
-                description: Seconds that a negative answer may be cached (RFC 2308); 300 when left out.
+                description: Seconds that a negative answer may be cached (RFC 2308). Defaults to 300.
                 minimum: 0
                 maximum: 2147483647
               transfer:
                 type: object
-                description: Zone transfer permissions and notifications; nobody when left out.
+                description: Zone transfer access control and NOTIFY targets. Transfers are denied by default.
                 properties:
                   allow:
                     type: array
@@ -109,7 +109,7 @@ spec:
                     x-kubernetes-list-type: set
                     items:
                       type: string
-                      description: An address, with a port when it is not 53.
+                      description: An IP address with an optional port (default 53).
                       pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
               minReadyServers:
                 type: integer
@@ -122,18 +122,18 @@ spec:
         adoption:
           openAPIV3Schema:
             type: object
-            description: Hosted zones are made by the provider, so there is nothing to take over.
+            description: Must be empty. The hosted provider does not adopt zones.
             properties: {}
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Public facts about a hosted zone.
+            description: Observed state of a hosted zone.
             required:
             - hostedZone
             properties:
               hostedZone:
                 type: string
-                description: HostedZone in the Zone's namespace that holds the snapshot which the name servers serve.
+                description: Name of the HostedZone, in the Zone's namespace, that contains the published snapshot.
     recordSet:
       supportedTypes:
       - A
@@ -147,17 +147,17 @@ spec:
         options:
           openAPIV3Schema:
             type: object
-            description: Hosted record sets have no settings beyond the core ones.
+            description: Must be empty. The hosted provider has no RecordSet options.
             properties: {}
         adoption:
           openAPIV3Schema:
             type: object
-            description: Hosted records are made by the provider, so there is nothing to take over.
+            description: Must be empty. The hosted provider does not adopt records.
             properties: {}
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Nothing is to be told of a hosted record set beyond its conditions.
+            description: Always empty for hosted RecordSets.
             properties: {}
     recordWithdrawal:
       schemas:
@@ -168,12 +168,12 @@ spec:
             properties:
               servers:
                 type: array
-                description: What each server said, of the first ones when there are many.
+                description: Response of each name server. The list is truncated if there are many.
                 maxItems: 32
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: What one server said.
+                  description: The response of one name server.
                   required:
                   - server
                   - rcode
@@ -181,15 +181,15 @@ spec:
                   properties:
                     server:
                       type: string
-                      description: The server that was asked.
+                      description: Name server that was queried.
                     rcode:
                       type: string
-                      description: RCODE of its answer, or why there was none.
+                      description: RCODE of the response, or a code for why the query failed.
                     observedTime:
                       type: string
                       format: date-time
-                      description: When it was asked (RFC 3339).
+                      description: Time of the query (RFC 3339).
               serial:
                 type: integer
-                description: Serial of the zone that the servers had.
+                description: SOA serial of the zone when it was queried.
                 minimum: 0

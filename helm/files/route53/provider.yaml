@@ -18,7 +18,7 @@ spec:
       validationRules:
       - rule: '!(has(self.spec.parameters) && has(self.spec.parameters.ownership) && has(self.spec.parameters.ownership.mode)
           && self.spec.parameters.ownership.mode == ''Snapshot'') || has(self.spec.parameters.ownership.ownerID)'
-        message: 'spec.parameters.ownership.ownerID: a name, with mode: Snapshot'
+        message: 'spec.parameters.ownership.ownerID: is required when mode is Snapshot'
       schemas:
         parameters:
           openAPIV3Schema:
@@ -27,49 +27,47 @@ spec:
             properties:
               zoneCreationPolicy:
                 type: string
-                description: 'Whether dns-api may create a public hosted zone for a Zone that adopts none: Create (the default)
-                  or Deny.'
+                description: Create (the default) creates a public hosted zone unless the Zone adopts one. Deny requires adoption.
                 enum:
                 - Create
                 - Deny
                 default: Create
               zoneDeletionPolicy:
                 type: string
-                description: 'What becomes of the hosted zone when its Zone is deleted: Retain (the default) leaves it, Delete
-                  deletes it.'
+                description: Whether to Retain (the default) or Delete the hosted zone when its Zone is deleted.
                 enum:
                 - Delete
                 - Retain
                 default: Retain
               sameNameZonePolicy:
                 type: string
-                description: 'Whether dns-api may create a hosted zone when the account has a public one of that name already:
-                  Deny (the default) or Allow.'
+                description: Whether to Deny (the default) or Allow creating a hosted zone when the account already has a
+                  public one with the same name.
                 enum:
                 - Allow
                 - Deny
                 default: Deny
               tags:
                 type: object
-                description: Tags to put on created hosted zones, beside those that dns-api keeps for itself.
+                description: Additional tags for the hosted zones that dns-api creates.
                 additionalProperties:
                   type: string
                   description: Value of the tag with this key.
                   maxLength: 256
               ownership:
                 type: object
-                description: Ownership in zones that several programs write to; none when left out.
+                description: Record ownership tracking for zones with several writers. Disabled by default.
                 properties:
                   mode:
                     type: string
-                    description: 'Snapshot: the zone has TXT records that tell who owns which records. Disabled: it has none.'
+                    description: Snapshot stores record ownership in TXT records in the zone. Disabled turns tracking off.
                     enum:
                     - Disabled
                     - Snapshot
                     default: Disabled
                   ownerID:
                     type: string
-                    description: 'Name that records are claimed under, the same for nobody else; needed with mode: Snapshot.'
+                    description: Owner name, unique among the zone's writers. Required when mode is Snapshot.
                     maxLength: 100
                     pattern: ^[ -+\--~]+$
     zone:
@@ -77,19 +75,18 @@ spec:
         adoption:
           openAPIV3Schema:
             type: object
-            description: Existing hosted zone to take over.
+            description: An existing hosted zone to adopt.
             required:
             - hostedZoneId
             properties:
               hostedZoneId:
                 type: string
-                description: 'ID of the existing public hosted zone to take over, such as Z10219583PPQMV0U1KGN2: no path,
-                  no ARN.'
+                description: ID of the public hosted zone to adopt, such as Z10219583PPQMV0U1KGN2, without a path or ARN prefix.
                 pattern: ^Z[A-Z0-9]{1,31}$
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Public facts about the hosted zone.
+            description: Observed state of the hosted zone.
             required:
             - hostedZoneID
             properties:
@@ -99,23 +96,23 @@ spec:
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || self.spec.type == ''A'' || self.spec.type == ''AAAA'''
-        message: spec.options.alias is for RecordSets of type A and AAAA only.
+        message: spec.options.alias requires type A or AAAA.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.ttl)'
-        message: 'spec.ttl must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.ttl must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.a)'
-        message: 'spec.a must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.a must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.aaaa)'
-        message: 'spec.aaaa must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.aaaa must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.txt)'
-        message: 'spec.txt must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.txt must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.cname)'
-        message: 'spec.cname must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.cname must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.mx)'
-        message: 'spec.mx must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.mx must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.caa)'
-        message: 'spec.caa must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.caa must not be set with spec.options.alias, which uses its target's TTL and values.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.ns)'
-        message: 'spec.ns must be left out beside spec.options.alias: an alias takes TTL and values from its target.'
+        message: spec.ns must not be set with spec.options.alias, which uses its target's TTL and values.
       supportedTypes:
       - A
       - AAAA
@@ -132,7 +129,7 @@ spec:
             properties:
               alias:
                 type: object
-                description: Target of a Route 53 alias in an A or AAAA RecordSet, which then has neither TTL nor addresses.
+                description: Makes an A or AAAA RecordSet a Route 53 alias. The RecordSet must not set a TTL or addresses.
                 required:
                 - dnsName
                 - hostedZoneID
@@ -140,13 +137,13 @@ spec:
                 properties:
                   dnsName:
                     type: string
-                    description: DNS name of the alias target; write it with its last dot.
+                    description: DNS name of the alias target, with a trailing dot.
                     maxLength: 1024
                     pattern: ^[!-~]+$
                   hostedZoneID:
                     type: string
-                    description: Hosted zone ID of the resource that the alias points to, such as the CanonicalHostedZoneId
-                      of an Elastic Load Balancer; not the one of the Zone, unless the target is a record in it.
+                    description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load balancer.
+                      Use this Zone's hosted zone ID only if the target is a record in it.
                     pattern: ^Z[A-Z0-9]{1,31}$
                   evaluateTargetHealth:
                     type: boolean
@@ -154,17 +151,16 @@ spec:
         adoption:
           openAPIV3Schema:
             type: object
-            description: Whether an existing record set may be taken over.
+            description: Adoption of an existing record set.
             properties:
               enabled:
                 type: boolean
-                description: Whether dns-api may take over an existing record set that has this name, type, TTL and these
-                  values.
+                description: Whether to adopt an existing record set with the same name, type, TTL and values.
                 default: false
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: 'Nothing: a record set is identified by its Zone, name and type.'
+            description: Always empty. Route 53 record sets have no IDs.
             properties: {}
       disableValidations:
       - name: require-ttl

@@ -75,7 +75,7 @@ class Notebook:
 
     pages: dict[str, int] = field(default_factory=dict)
     lines: dict[str, dict[tuple[str, str], Any]] = field(default_factory=dict)
-    torn: bool = False
+    unavailable: bool = False
     """Whether to simulate an outage."""
 
 
@@ -139,7 +139,7 @@ class ZoneUnitReconciler:
         propagated = PROPAGATED_REASONS | IDENTITY_REASONS
         evaluation = evaluate_unit_class(view, main, self._context.binding, self._rule, propagated)
         items, domain = basic_items(view.parts), main.spec.zone.domain_name
-        if evaluation.parameters is None or book.torn:
+        if evaluation.parameters is None or book.unavailable:
             down = condition_false(Reason.PROVIDER_UNAVAILABLE, "The notebook backend is unavailable.")
             results = [[ItemResult(down) for _ in part] for part in items]
             await send_patches(

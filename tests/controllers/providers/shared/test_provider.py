@@ -38,7 +38,7 @@ async def test_provider_data_survives_outage(env: Harness) -> None:
     await env.pen()
     await env.zone("a")
     await env.wait_for_reason(RECORD_SETS, "a", "Programmed")
-    env.book.torn = True
+    env.book.unavailable = True
     await env.record_set("b")
     await env.wait_for_reason(RECORD_SETS, "b", "ProviderUnavailable")
     await env.wait_for_reason(RECORD_SETS, "a", "ProviderUnavailable")
