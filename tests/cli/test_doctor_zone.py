@@ -110,13 +110,13 @@ def test_matching_delegation_passes() -> None:
         (NAME_SERVERS | {"old.example"}, (), "unexpected name servers: old.example", "in the parent zone to"),
         (
             NAME_SERVERS,
-            ("the apex names ns2.shop.example, which the zone above does not delegate to",),
+            ("the apex lists ns2.shop.example, which is not in the delegation",),
             "the apex",
             "the same",
         ),
         (
             NAME_SERVERS,
-            ("the name servers at the apex are not told by 192.0.2.1 REFUSED",),
+            ("apex NS query failed: 192.0.2.1 REFUSED",),
             "REFUSED",
             "each one is reachable",
         ),
@@ -133,4 +133,7 @@ def test_mismatched_delegation_is_a_warning(
 
 
 def test_delegation_check_is_skipped_without_a_resolver() -> None:
-    assert delegation(set(), "no resolver tells the name servers above shop.example").result is CheckResult.SKIPPED
+    assert (
+        delegation(set(), "no resolver returned name servers for a parent zone of shop.example").result
+        is CheckResult.SKIPPED
+    )

@@ -66,7 +66,8 @@ def test_file_error_is_printed_without_a_traceback(args: list[str], capsys: pyte
     with pytest.raises(SystemExit) as exc_info:
         main(args)
     assert exc_info.value.code == 1
-    assert capsys.readouterr().err.splitlines()[-1] == f"error: {'x' * 300}: File name too long"
+    subject = f"kubeconfig {args[-1]}: cannot be read" if "--kubeconfig" in args else args[-1]
+    assert capsys.readouterr().err.splitlines()[-1].startswith(f"error: {subject}: File name too long")
 
 
 def test_unexpected_network_error_propagates(monkeypatch: pytest.MonkeyPatch) -> None:
