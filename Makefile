@@ -1,4 +1,4 @@
-# One command for each thing a person does here. `make help` lists them.
+# Development tasks. Run `make help` to list them.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -6,7 +6,7 @@ SHELL := /bin/bash
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-# As many processes as there are cores, up to four: the products that tests start want their share too.
+# Use one job per core, up to four, to leave CPU for the processes that tests start.
 PYTEST := $(BIN)/python -m pytest -q -n auto --maxprocesses=4 --dist worksteal
 CRATES := server/native bench/generator
 UV := $(BIN)/uv
@@ -24,12 +24,12 @@ SYSTEM := $(VENV)/.system
 API ?= 127.0.0.1:6443
 DNS ?= 127.0.0.1:5353
 DATA ?= .dns-api
-# The tests start hundreds of processes: each finds the modules compiled.
+# Precompile bytecode, because the tests start hundreds of processes.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
 
-help: ## Say what there is
+help: ## List the available targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
 setup: $(PRODUCT) $(SYSTEM) tools ## Install everything that development needs, including system packages
@@ -74,7 +74,7 @@ run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
 		"      To build it, install Rust $$(sed -n 's/^rust-version = "\(.*\)"/\1/p' server/native/Cargo.toml) or later and a C linker, then run: make --always-make run"
 	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) -f examples/hosted
 
-test: setup ## The fast tests
+test: setup ## Run the fast tests
 	@echo "==> tests"
 	@$(PYTEST)
 
@@ -96,10 +96,10 @@ fuzz: setup ## Fuzz the name server with full iteration counts
 	@echo "==> fuzz"
 	@DNS_API_ENDURANCE=1 $(PYTEST_SLOW) -m 'slow and not endurance' -k fuzz -n 2
 
-test-kube: setup ## The product on a real kube-apiserver and etcd
+test-kube: setup ## Run the tests against a real kube-apiserver and etcd
 	@$(BIN)/python -m tests.cluster
 
-test-kube-short: setup ## The part of test-kube that takes minutes only
+test-kube-short: setup ## Run a subset of test-kube that takes a few minutes
 	@$(BIN)/python -m tests.cluster --short
 
 # These modules start no name server, so DNS_API_PURE_PYTHON has no effect on them.
@@ -127,7 +127,7 @@ test-py313: setup $(PY313)/.ready ## Run the fast tests, or those in TESTS, on t
 	@$(PY313)/bin/python tools/conda_tools.py
 	@$(subst $(BIN),$(PY313)/bin,$(PYTEST)) $(TESTS)
 
-lint: setup ## Style, types and layers
+lint: setup ## Check style, types and import layers
 	@echo "==> ruff"
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
@@ -140,7 +140,7 @@ lint: setup ## Style, types and layers
 	@$(BIN)/lint-imports --no-cache
 	@$(BIN)/python -m pytest -q tests/rules
 
-lint-native: # Style of the Rust code, and its own tests
+lint-native: # Lint and test the Rust code
 	@echo "==> cargo fmt and clippy"
 	@for crate in $(CRATES); do \
 		cargo fmt --check --manifest-path $$crate/Cargo.toml; \
@@ -148,35 +148,35 @@ lint-native: # Style of the Rust code, and its own tests
 	@RUSTFLAGS="-C link-arg=-Wl,--unresolved-symbols=ignore-all" cargo test --quiet --locked \
 		--manifest-path server/native/Cargo.toml --target-dir server/native/target/test
 
-format: setup ## Write the code in house style
+format: setup ## Format the code
 	@$(BIN)/ruff check --fix .
 	@$(BIN)/ruff format .
 	@if [[ -n "$(CARGO_VERSION)" ]]; then for crate in $(CRATES); do cargo fmt --manifest-path $$crate/Cargo.toml; done; fi
 
-manifests: setup ## Write crds/, the chart's generated files, config/ and the runbooks
+manifests: setup ## Regenerate crds/, config/, the chart's derived files and the runbooks
 	@$(BIN)/python -m controllers.manifests crds
 	@$(BIN)/python -m tools.generate
 
-sbom: setup ## Write sbom.json (CycloneDX) of what .venv holds
+sbom: setup ## Write a CycloneDX SBOM of .venv to sbom.json
 	@$(UV) tool run --quiet --python $(BIN)/python --constraints constraints.txt --from cyclonedx-bom \
 		cyclonedx-py environment $(VENV) --pyproject pyproject.toml --mc-type application --of JSON -o sbom.json
 
-bench-qps: setup ## Queries a second beside NSD, Knot, BIND and PowerDNS, where they are installed (needs cargo and two cores)
+bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, if installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
 
-bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## One other figure, beside the same
+bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
 bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver
 	@tools/with-netns $(BIN)/python -m bench cluster
 
-bench-coredns: setup ## Build CoreDNS, so that it stands beside the others (needs go)
+bench-coredns: setup ## Build CoreDNS to include it in the comparisons (needs Go)
 	@$(BIN)/python -m bench.coredns
 
-bench: setup ## Every benchmark, with its figures and bars
+bench: setup ## Run all benchmarks and compare the results with their targets
 	@cargo fetch --quiet --locked --manifest-path bench/generator/Cargo.toml # the namespace has no network access
 	@tools/with-netns $(BIN)/python -m bench
 
-clean: ## Remove what the other commands made
+clean: ## Remove build outputs and caches
 	rm -rf $(VENV) .tools $(DATA) build dist *.egg-info server/native/target bench/generator/target server/*.so .mypy_cache .ruff_cache .pytest_cache .hypothesis
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: dns-api
-description: DNS declared as Kubernetes resources, answered by our own authoritative name server, Route 53 or Cloudflare
+description: Manage DNS as Kubernetes resources with a built-in authoritative name server, Route 53 or Cloudflare
 type: application
 version: 0.1.0
 appVersion: 0.1.0

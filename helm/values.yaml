@@ -1,88 +1,88 @@
-# What runs. A provider that is off leaves nothing behind but its definitions: no controllers, no webhook entries, no privileges.
+# DNS providers. A disabled provider has no controllers, webhooks or RBAC permissions. Its CRDs are still installed.
 providers:
   route53:
     enabled: true
     endpoint:
       conversionAPI:
-        # Serve the API that says what records a load balancer's name becomes. Needs webhook.service.
+        # Serve the API that converts load balancer hostnames to records. Requires webhook.service.enabled.
         enabled: true
   cloudflare:
-    # The only provider that reads Secrets.
+    # Enable the Cloudflare provider. This grants the manager read access to Secrets.
     enabled: true
     endpoint:
       conversionAPI:
         enabled: true
   external:
-    # Zones that somebody else edits. Needs webhook.service with certificates of cert-manager.
+    # Observe zones that are edited outside dns-api. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false
   hosted:
-    # Zones in our own name servers. Needs webhook.service with certificates of cert-manager.
+    # Serve zones from the built-in name servers. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false
     server:
-      # The one namespace whose zones are served; all when empty.
+      # Serve only the zones in this namespace. If empty, serve all namespaces.
       watchNamespace: ""
       replicas: 2
       image:
         repository: dns-api-server
-        # The chart's appVersion when empty.
+        # Image tag. Defaults to the chart's appVersion.
         tag: ""
         pullPolicy: IfNotPresent
-      # Where the server listens in its pod, on all addresses. Below 1024, as with tls.port, it gets the capability NET_BIND_SERVICE,
-      # and no other.
+      # Container port for DNS. The NET_BIND_SERVICE capability is added if this port or tls.port is below 1024.
       port: 5353
-      # Health and metrics; 1024 or more.
+      # Container port for health checks and metrics. Must be at least 1024.
       httpPort: 8080
-      # The node's port that leads to the pod's, for UDP and TCP, such as 53; none when 0. One server on a node then.
+      # Host port for DNS over UDP and TCP, such as 53. Limits each node to one server. 0 disables it.
       hostPort: 0
-      # Have the network of the node, and its ports: one server on a node, and `port` of 1024 or more.
+      # Use the host network. Limits each node to one server and requires `port` to be at least 1024.
       hostNetwork: false
-      # Sockets for UDP, one for each core that the server may use.
+      # Number of UDP sockets. Use one per CPU core available to the server.
       udpSockets: 1
-      # Replies of one kind to one network over UDP in a second, 0 for any number.
+      # Response rate limit: similar UDP responses per second to one client network. 0 disables the limit.
       rateLimit: 1000
       # Over the limit, one response in this many is truncated and the rest are dropped. With 1, every resolver can retry over TCP.
       rateLimitSlip: 1
       # Networks exempt from the limit. When empty: private networks, or only loopback if the Service may apply source NAT (type
       # LoadBalancer, or externalTrafficPolicy Cluster). Never include an address that internet traffic is translated to.
       rateLimitExempt: []
-      # How long a server that stops goes on answering, so that nobody sends to it any more when it ends.
+      # How long a terminating server keeps answering while it is removed from the Service.
       drainDelaySeconds: 5
       service:
         type: ClusterIP
         annotations: {}
-        # An address of the cluster of one's own choice.
+        # Static cluster IP. Allocated automatically if empty.
         clusterIP: ""
         externalIPs: []
-        # LoadBalancer only. What it is must take UDP and TCP on one address.
+        # Static address for type LoadBalancer. The load balancer must support UDP and TCP on the same address.
         loadBalancerIP: ""
         loadBalancerClass: ""
         loadBalancerSourceRanges: []
         allocateLoadBalancerNodePorts: true
-        # LoadBalancer and NodePort: the nodes' port for UDP and TCP, and that for TLS; any when 0.
+        # Node port for UDP and TCP with type NodePort or LoadBalancer. 0 allocates one automatically.
         nodePort: 0
+        # Node port for DNS over TLS. 0 allocates one automatically.
         tlsNodePort: 0
-        # For all that comes from outside. Local keeps the client's address, which rate limits and transfer lists go by.
+        # Routing of external traffic. Local preserves client addresses, which rate limits and zone transfer ACLs depend on.
         externalTrafficPolicy: Local
-        # For example PreferDualStack; what the cluster does by itself when empty.
+        # IP family policy, such as PreferDualStack. Uses the cluster default if empty.
         ipFamilyPolicy: ""
         ipFamilies: []
       # DNS over TLS on port 853.
       tls:
         enabled: false
-        # Secret of type kubernetes.io/tls. With issuerRef.name, cert-manager makes it for dnsNames.
+        # Name of a kubernetes.io/tls Secret. If issuerRef.name is set, cert-manager issues it for dnsNames.
         secretName: dns-api-server-tls
         port: 8853
-        # The node's port that leads to the pod's, such as 853; none when 0.
+        # Host port for DNS over TLS, such as 853. 0 disables it.
         hostPort: 0
         dnsNames: []
         issuerRef:
           name: ""
           kind: ClusterIssuer
-      # Secret whose entries are files of TSIG keys for zone transfers.
+      # Name of a Secret containing TSIG key files for zone transfers.
       tsigSecretName: ""
-      # Secret with an entry `secrets`: cookie secrets that all servers share.
+      # Name of a Secret whose `secrets` key contains the DNS cookie secrets shared by all replicas.
       cookieSecretName: ""
-      # What the last good snapshots may take on a node's disk.
+      # Size limit of the volume that caches zone snapshots.
       cacheSizeLimit: 1Gi
       log:
         level: info
@@ -95,7 +95,7 @@ providers:
           memory: 128Mi
         limits:
           memory: 1Gi
-      # Further flags of `dns-api server`, for example --notify=192.0.2.53.
+      # Additional flags for `dns-api server`, such as --notify=192.0.2.53.
       extraArgs: []
       extraEnv: []
       extraVolumes: []
@@ -105,43 +105,45 @@ providers:
       nodeSelector: {}
       affinity: {}
       tolerations: []
-      # Spread over nodes and zones as far as there are any, when empty.
+      # If empty, pods are spread across nodes and availability zones where possible.
       topologySpreadConstraints: []
       priorityClassName: ""
 
-# Publishing of what the cluster runs.
+# Automatic DNS records for Services and Gateways.
 endpoint:
-  # Namespace of all RecordSets that endpoints become; each endpoint's own when empty.
+  # Namespace for generated RecordSets. Defaults to the namespace of each endpoint.
   recordSetNamespace: ""
   serviceSource:
     enabled: true
   gatewaySource:
-    # Needs the definitions of the Gateway API.
+    # Publish HTTPRoute hostnames. Requires the Gateway API CRDs.
     enabled: false
 
-# Admission. All managers answer, whichever of them leads.
+# Admission webhooks, served by every manager replica.
 webhook:
   service:
     enabled: true
   certManager:
     enabled: true
-  # Without cert-manager: the Secret of type kubernetes.io/tls, and the authority that signed it, PEM in base64.
+  # Serving certificate to use when cert-manager is disabled.
   tls:
+    # Name of a kubernetes.io/tls Secret.
     secretName: ""
+    # Base64-encoded PEM certificate of the issuing CA.
     caBundle: ""
 
 manager:
   replicas: 2
   image:
     repository: dns-api-manager
-    # The chart's appVersion when empty.
+    # Image tag. Defaults to the chart's appVersion.
     tag: ""
     pullPolicy: IfNotPresent
   log:
     level: info
     format: json
   serviceAccount:
-    # For example the role that AWS gives to a pod.
+    # ServiceAccount annotations, such as eks.amazonaws.com/role-arn.
     annotations: {}
   resources:
     requests:
@@ -149,17 +151,18 @@ manager:
       memory: 256Mi
     limits:
       memory: 768Mi
-  # Further flags of `dns-api manager`, for example --route53-allowed-accounts=123456789012.
+  # Additional flags for `dns-api manager`, such as --route53-allowed-accounts=123456789012.
   extraArgs: []
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
-  # Metrics, and health when admission is not served; 1024 or more, as webhookPort.
+  # Container port for metrics, and for health checks if webhooks are disabled. Must be at least 1024.
   httpPort: 8080
+  # Container port for webhooks. Must be at least 1024.
   webhookPort: 9443
   # How long a terminating manager keeps serving webhooks while its removal from the Service reaches the API servers.
   drainDelaySeconds: 5
-  # Have the network of the node, where the API server reaches no pods otherwise; one manager on a node then.
+  # Use the host network, for clusters where the API server cannot reach pod IPs. Limits each node to one manager.
   hostNetwork: false
   podAnnotations: {}
   podLabels: {}
@@ -169,55 +172,56 @@ manager:
   topologySpreadConstraints: []
   priorityClassName: ""
 
-# What people may do, by the cluster's own roles view, edit and admin in the namespaces that they are bound in.
+# RBAC for cluster users.
 people:
-  # view reads claims, classes and what became of them; edit writes RecordSets, withdrawals and endpoints; admin writes Zones, too.
-  # Classes, identities and waivers stay with who has been given them.
+  # Extend the built-in ClusterRoles: view reads DNS resources, edit writes RecordSets, RecordWithdrawals and EndpointRecordSets,
+  # and admin also writes Zones. Writing ZoneClasses, identities and waivers always needs an explicit grant.
   aggregateClusterRoles: false
 
 imagePullSecrets: []
 
-# Labels of every object and pod, beside the chart's own.
+# Additional labels for all objects and pods.
 commonLabels: {}
 
 podDisruptionBudget:
-  # For components with more than one replica: one alone would keep its node from being drained.
+  # Create a PodDisruptionBudget for each component that has more than one replica.
   enabled: true
 
 networkPolicy:
-  # Only what is needed gets in and out. Needs a network that enforces it; pods with hostNetwork are not concerned.
+  # Allow only required traffic. Needs a network plugin that enforces NetworkPolicies. Does not affect hostNetwork pods.
   enabled: false
-  # Ports of the Kubernetes API, behind its Service and directly.
+  # Service and endpoint ports of the Kubernetes API server.
   apiServerPorts: [443, 6443]
-  # Who may read metrics: peers as in NetworkPolicyIngressRule.from; everybody when empty.
+  # Peers that may scrape metrics, in NetworkPolicyIngressRule.from format. If empty, all peers are allowed.
   metricsFrom: []
-  # More than that: ports as in NetworkPolicyEgressRule.ports, and whole rules.
+  # Additional rules for the manager. extraEgressPorts uses the NetworkPolicyEgressRule.ports format.
   manager:
     extraIngress: []
     extraEgressPorts: []
     extraEgress: []
   server:
     extraIngress: []
-    # For example of secondaries that listen elsewhere than on port 53.
+    # Additional egress ports, for example for secondaries that do not listen on port 53.
     extraEgressPorts: []
     extraEgress: []
 
-# Spans of the managers for OpenTelemetry.
+# OpenTelemetry tracing for the manager.
 tracing:
-  # URL of a collector that takes OTLP over HTTP, such as http://collector:4318/v1/traces; none when empty. A NetworkPolicy lets its port
-  # through. How much is sampled, and more, is said by manager.extraEnv (OTEL_TRACES_SAMPLER, OTEL_EXPORTER_OTLP_HEADERS, OTEL_RESOURCE_ATTRIBUTES).
+  # OTLP/HTTP collector URL, such as http://collector:4318/v1/traces. Empty disables tracing. The NetworkPolicy allows its port.
+  # Set OTEL_TRACES_SAMPLER, OTEL_EXPORTER_OTLP_HEADERS or OTEL_RESOURCE_ATTRIBUTES in manager.extraEnv.
   endpoint: ""
 
 monitoring:
-  # Needs the definitions of the Prometheus operator.
+  # ServiceMonitors for scraping metrics. Requires the Prometheus Operator CRDs.
   serviceMonitor:
     enabled: false
     interval: 30s
     labels: {}
+  # Alerting rules. Requires the Prometheus Operator CRDs.
   prometheusRule:
     enabled: false
     labels: {}
-  # A ConfigMap that Grafana's sidecar picks up.
+  # Dashboards in a ConfigMap for the Grafana sidecar.
   dashboard:
     enabled: false
     labels:

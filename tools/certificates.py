@@ -1,4 +1,4 @@
-"""A certification authority in memory, for the TLS of test servers."""
+"""An in-memory certificate authority for test servers."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def _general_name(host: str) -> x509.GeneralName:
 
 @dataclass
 class KeyPairFiles:
-    """Files of a certificate and its key, as a server is given them."""
+    """Paths of a TLS certificate and its private key."""
 
     directory: Path
 
@@ -42,7 +42,9 @@ class KeyPairFiles:
 
 
 class CertificateAuthority:
-    """Signs certificates. Like those of many clusters, they lack the key identifiers that strict validation requires."""
+    """A CA whose certificates, like those of many clusters, lack the key identifiers that strict validation
+    requires.
+    """
 
     def __init__(self) -> None:
         self._key = ec.generate_private_key(ec.SECP256R1())
@@ -57,7 +59,7 @@ class CertificateAuthority:
         return self._certificate.public_bytes(serialization.Encoding.PEM)
 
     def write(self, pair: KeyPairFiles, serial: int, host: str = "localhost", *others: str) -> None:
-        """Write a new certificate with this serial number for a host, for other names and addresses of it, and its key."""
+        """Issue a certificate for the given DNS names and IP addresses, and write it with its key."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, host)])
         builder = self._builder(subject, key.public_key()).serial_number(serial)
@@ -73,7 +75,7 @@ class CertificateAuthority:
         )
 
     def client_context(self) -> ssl.SSLContext:
-        """Trust in this authority and no other."""
+        """Return a client context that trusts only this CA."""
         return client_context(cadata=self.pem.decode())
 
     def _builder(self, subject: x509.Name, key: ec.EllipticCurvePublicKey) -> x509.CertificateBuilder:

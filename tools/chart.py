@@ -23,27 +23,27 @@ NAMESPACE = "dns-api-system"
 Manifest = dict[str, Any]
 
 
-def helm(*words: str) -> subprocess.CompletedProcess[str]:
-    """Run helm to its end."""
+def helm(*args: str) -> subprocess.CompletedProcess[str]:
+    """Run Helm and capture its output."""
     return subprocess.run(
-        [str(BIN / "helm"), *words], env=os.environ | GO_ENV, capture_output=True, text=True, timeout=60, check=False
+        [str(BIN / "helm"), *args], env=os.environ | GO_ENV, capture_output=True, text=True, timeout=60, check=False
     )
 
 
 def template(*settings: str, namespace: str = NAMESPACE) -> subprocess.CompletedProcess[str]:
-    """Run `helm template` with settings as for `--set`."""
+    """Run `helm template`, passing each setting to `--set`."""
     return helm("template", "dns-api", str(CHART), "-n", namespace, *(f"--set={each}" for each in settings))
 
 
 @lru_cache(maxsize=256)
 def render_text(*settings: str) -> str:
-    """Return what the chart becomes with settings."""
+    """Render the chart as YAML text."""
     done = template(*settings)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 def render(*settings: str) -> list[Manifest]:
-    """Return the objects that the chart becomes with settings."""
+    """Render the chart and parse its objects."""
     loaded = yaml.load_all(render_text(*settings), Loader=yaml.CSafeLoader)
     return [each for each in loaded if each is not None]

@@ -1,7 +1,4 @@
-"""The files of the chart that follow from the Python types: definitions, Providers, capabilities, webhook entries.
-
-Owns their names and content. Whether they are used is for the templates to decide.
-"""
+"""Generate the chart's CRDs, RBAC rules, Providers, capabilities and webhook entries from the Python types."""
 
 from __future__ import annotations
 
@@ -21,17 +18,17 @@ from controllers.manifests import definitions, render
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.rbac import OWN_NAMESPACE, Permission
 
-KEPT: Final = {
+NO_PRUNE_ANNOTATIONS: Final = {
     "argocd.argoproj.io/sync-options": "Delete=false,Prune=false",
     "kustomize.toolkit.fluxcd.io/prune": "disabled",
 }
-"""Helm never takes definitions away, and with them every claim; Argo CD and Flux have to be told not to."""
+"""Deleting a CRD deletes all its objects. Helm never deletes CRDs, but Argo CD and Flux do by default."""
 
 
 def kept_definitions() -> Iterator[dict[str, Any]]:
-    """Yield every definition as it is installed."""
+    """Yield every CRD with annotations that prevent pruning."""
     for each in definitions():
-        yield {**each, "metadata": {**each["metadata"], "annotations": KEPT}}
+        yield {**each, "metadata": {**each["metadata"], "annotations": NO_PRUNE_ANNOTATIONS}}
 
 
 def chart_files() -> Iterator[tuple[str, str]]:

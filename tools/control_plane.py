@@ -1,8 +1,7 @@
-"""A real control plane: etcd, kube-apiserver and those controllers of kube-controller-manager that API behaviour needs.
+"""Run etcd, kube-apiserver and kube-controller-manager for tests and benchmarks.
 
-Owns the processes, which a test kills and starts again on the same ports and the same data, and whom the API server trusts. It has what a
-cluster has and the embedded API has not: RBAC, an aggregation layer with a front proxy, and an audit log of what the
-product's ServiceAccounts ask for. There is no kubelet: Deployments stay papers, and who answers for a Service is announced by tests.
+Unlike the embedded API server, this has RBAC, API aggregation and audit logging. There is no kubelet, so no pods
+run and tests must publish Service endpoints themselves.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ AUDIT_POLICY: Final = {
 
 
 class ControlPlane:
-    """Programs are taken from the folder `programs`; data, logs and keys lie in `folder`. Everything blocks."""
+    """A restartable control plane with binaries in `programs` and state in `folder`. All methods block."""
 
     def __init__(self, programs: Path, folder: Path, audit_log: Path | None = None) -> None:
         self.folder = folder
@@ -56,8 +55,8 @@ class ControlPlane:
         self._authority = CertificateAuthority()
         self._write_keys()
         self.write_kubeconfig(self.kubeconfig, self.token)
-        etcd_words = self._etcd_args(f"http://{HOST}:{peer_port}")
-        self.etcd = ManagedProcess([programs / "etcd", *etcd_words], folder / "etcd.log")
+        etcd_args = self._etcd_args(f"http://{HOST}:{peer_port}")
+        self.etcd = ManagedProcess([programs / "etcd", *etcd_args], folder / "etcd.log")
         self.api = ManagedProcess([programs / "kube-apiserver", *self._api_args()], folder / "kube-apiserver.log")
         controllers = [f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}", "--secure-port=0"]
         self.controllers = ManagedProcess(
@@ -71,36 +70,36 @@ class ControlPlane:
 
     @property
     def ca_pem(self) -> bytes:
-        """Whom a client of the API server has to trust."""
+        """The CA certificate of the API server."""
         return self._authority.pem
 
     def start(self) -> None:
         """Start everything and wait until the API server is ready."""
         self.etcd.start()
-        poll_until(lambda: self._is_etcd_ready(), "an answer of etcd", START_TIMEOUT_S)
+        poll_until(lambda: self._is_etcd_ready(), "etcd to become ready", START_TIMEOUT_S)
         self.start_api()
         self.controllers.start()
 
     def start_api(self) -> None:
-        """Start the API server alone, and wait until it is ready."""
+        """Start only the API server and wait until it is ready."""
         self.api.start()
-        poll_until(self._is_ready, "a kube-apiserver that is ready", START_TIMEOUT_S)
+        poll_until(self._is_ready, "kube-apiserver to become ready", START_TIMEOUT_S)
 
     def stop(self) -> None:
         for each in (self.controllers, self.api, self.etcd):
             each.stop()
 
     def kill(self) -> None:
-        """End everything as a power failure would."""
+        """Stop all processes with SIGKILL."""
         for each in (self.etcd, self.api, self.controllers):
             each.stop(9)
 
     def write_kubeconfig(self, path: Path, token: str, port: int | None = None) -> None:
-        """Write how to reach the API server with a token, by another port of this host when there is something in between."""
+        """Write a kubeconfig for a token. `port` overrides the API server port, for example to use a proxy."""
         write_kubeconfig(path, f"https://{HOST}:{port or self.port}", ca_pem=self.ca_pem, token=token)
 
     def account_token(self, namespace: str, account: str) -> str:
-        """Return a fresh token of a ServiceAccount, as a pod is given one."""
+        """Request a new ServiceAccount token."""
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token"
         request = {
             "apiVersion": "authentication.k8s.io/v1",
@@ -110,7 +109,7 @@ class ControlPlane:
         return str(self.request("POST", path, request)["status"]["token"])
 
     def compact(self) -> None:
-        """Have etcd forget the history, so that a watch which resumes at an older version is told 410 Gone."""
+        """Compact etcd, so that watches from older resource versions fail with 410 Gone."""
         revision = self._etcd("kv/range", {"key": "AA=="})["header"]["revision"]
         self._etcd("kv/compaction", {"revision": revision, "physical": True})
 
@@ -122,11 +121,11 @@ class ControlPlane:
         return [base64.b64decode(each["key"]).decode() for each in found.get("kvs", ())]
 
     def remove(self, key: str) -> None:
-        """Remove one object from etcd, whatever holds it."""
+        """Delete an object directly from etcd, bypassing finalizers."""
         self._etcd("kv/deleterange", {"key": _base64(key)})
 
     def request(self, method: str, path: str, body: object = None) -> Any:
-        """Ask the API server with every right; raises urllib.error.HTTPError where it refuses."""
+        """Send a request as an administrator. Raise urllib.error.HTTPError on an error status."""
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"{self.url}{path}", data, headers, method=method)
@@ -201,7 +200,7 @@ class ControlPlane:
             "--requestheader-extra-headers-prefix=X-Remote-Extra-",
             f"--proxy-client-cert-file={self.folder}/front-proxy/tls.crt",
             f"--proxy-client-key-file={self.folder}/front-proxy/tls.key",
-            "--enable-aggregator-routing=true",  # to endpoints: nobody here gives a Service's address a meaning
+            "--enable-aggregator-routing=true",  # Without kube-proxy, cluster IPs are not routable.
             f"--audit-policy-file={self.folder}/audit-policy.yaml",
             f"--audit-log-path={self.audit_log}",
         ]
@@ -219,7 +218,7 @@ def run_control_plane(programs: Path, folder: Path, audit_log: Path | None = Non
 
 
 def binary_dir() -> Path | None:
-    """Return the folder of the programs that DNS_API_KUBE_PROGRAMS names: tests that can run on a real API run there then."""
+    """Return the control plane binary directory from DNS_API_KUBE_PROGRAMS, or None if it is unset."""
     named = os.environ.get("DNS_API_KUBE_PROGRAMS")
     return Path(named).absolute() if named else None
 

@@ -1,7 +1,4 @@
-"""Writes everything of the installation that follows from something else: `python -m tools.generate`.
-
-Files of the chart from the Python types, kustomizations from the chart, runbooks from the reasons.
-"""
+"""Generate the chart's derived files, the kustomizations and the runbooks: `python -m tools.generate`."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ from tools.runbook import render_page
 
 
 def files() -> Iterator[tuple[Path, str]]:
-    """Yield every generated file with its content, those of the chart first: kustomizations are rendered from it."""
+    """Yield each generated path and its content. Chart files come first because the kustomizations depend on them."""
     for name, text in chart_files():
         yield CHART / name, text
     for name, text in kustomize_files():
@@ -24,7 +21,6 @@ def files() -> Iterator[tuple[Path, str]]:
 
 
 def write() -> None:
-    """Write them all."""
     for path, text in files():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")

@@ -1,8 +1,4 @@
-"""Kustomizations with the same content as the chart: the default installation, and with further providers.
-
-Each provider that is off by default is a component, which can be laid over the default beside any other. Owns how rendered objects
-become files. What stands in them is the chart's.
-"""
+"""Generate kustomizations from the chart: a default base, and a component for each optional provider."""
 
 from __future__ import annotations
 
@@ -20,7 +16,7 @@ from tools.chart_files import kept_definitions
 
 COMPONENTS: Final = {name: (f"providers.{name}.enabled=true",) for name in ("external", "hosted")}
 OVERLAYS: Final = {**{name: (name,) for name in COMPONENTS}, "everything": tuple(COMPONENTS)}
-"""Which components each overlay lays over the default."""
+"""The components in each overlay."""
 _HEAD: Final = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization"}
 _COMPONENT: Final = {"apiVersion": "kustomize.config.k8s.io/v1alpha1", "kind": "Component"}
 _NAMESPACE: Final = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
@@ -42,13 +38,13 @@ def kustomize_files() -> Iterator[tuple[str, str]]:
     for name, settings in COMPONENTS.items():
         yield from _component(name, default, installed(*settings))
     for name, components in OVERLAYS.items():
-        laid = [f"../components/{each}" for each in components]
-        yield f"{name}/kustomization.yaml", render({**_HEAD, "resources": ["../default"], "components": laid})
+        paths = [f"../components/{each}" for each in components]
+        yield f"{name}/kustomization.yaml", render({**_HEAD, "resources": ["../default"], "components": paths})
 
 
 def installed(*settings: str) -> dict[ObjectId, Manifest]:
-    """Return what the chart installs, by place and without what only helm means."""
-    return {object_id(each): each for each in map(_plain, render_chart(*settings))}
+    """Return the chart's objects by ID, without Helm-specific labels."""
+    return {object_id(each): each for each in map(_without_helm_labels, render_chart(*settings))}
 
 
 def object_id(manifest: Manifest) -> ObjectId:
@@ -57,30 +53,34 @@ def object_id(manifest: Manifest) -> ObjectId:
     return manifest["kind"], metadata.get("namespace", ""), metadata["name"]
 
 
-def _plain(manifest: Manifest) -> Manifest:
+def _without_helm_labels(manifest: Manifest) -> Manifest:
     text = json.dumps(manifest)
-    plain: Manifest = json.loads(
+    copy: Manifest = json.loads(
         text.replace('"app.kubernetes.io/managed-by": "Helm"', '"app.kubernetes.io/managed-by": "kustomize"')
     )
-    for metadata in (plain["metadata"], plain.get("spec", {}).get("template", {}).get("metadata", {})):
+    for metadata in (copy["metadata"], copy.get("spec", {}).get("template", {}).get("metadata", {})):
         metadata.get("labels", {}).pop("helm.sh/chart", None)
-    return plain
+    return copy
 
 
 def _component(
-    name: str, default: dict[ObjectId, Manifest], wanted: dict[ObjectId, Manifest]
+    name: str, default: dict[ObjectId, Manifest], desired: dict[ObjectId, Manifest]
 ) -> Iterator[tuple[str, str]]:
-    assert default.keys() <= wanted.keys(), "a component takes nothing away"
+    assert default.keys() <= desired.keys(), "a component must not remove objects"
     folder = f"components/{name}"
     resources: list[str] = []
     patches: list[dict[str, Any]] = []
-    for place, manifest in wanted.items():
-        if place not in default:
+    for target_key, manifest in desired.items():
+        if target_key not in default:
             resources.append(_file_name(manifest))
             yield f"{folder}/{resources[-1]}", render(manifest)
-        elif operations := list(json_patch(default[place], manifest, "")):
-            target = {"kind": place[0], "name": place[2], **({"namespace": place[1]} if place[1] else {})}
-            patches.append({"path": f"patch-{place[0].lower()}-{place[2]}.yaml", "target": target})
+        elif operations := list(json_patch(default[target_key], manifest, "")):
+            target = {
+                "kind": target_key[0],
+                "name": target_key[2],
+                **({"namespace": target_key[1]} if target_key[1] else {}),
+            }
+            patches.append({"path": f"patch-{target_key[0].lower()}-{target_key[2]}.yaml", "target": target})
             yield f"{folder}/{patches[-1]['path']}", yaml.safe_dump(operations, sort_keys=False, width=120)
     yield f"{folder}/kustomization.yaml", render({**_COMPONENT, "resources": resources, "patches": patches})
 
@@ -92,9 +92,9 @@ def _file_name(manifest: Manifest) -> str:
 
 
 def json_patch(old: Any, new: Any, path: str) -> Iterator[dict[str, Any]]:
-    """Yield the operations of RFC 6902 that make `new` of `old` but for the order of lists, to whose ends they add.
+    """Yield a JSON Patch (RFC 6902) from `old` to `new`, ignoring list order.
 
-    Places in lists stay what they were then, so that several differences from the same `old` can be applied one after the other.
+    New list items are appended. Existing indexes stay valid, so several patches against one base can be combined.
     """
     if old == new:
         return
@@ -121,5 +121,5 @@ def _list_patch(old: list[Any], new: list[Any], path: str) -> Iterator[dict[str,
             if tag == "insert":
                 yield {"op": "add", "path": f"{path}/-", "value": new[number]}
             elif tag == "replace":
-                place = old_from + number - new_from
-                yield from json_patch(old[place], new[number], f"{path}/{place}")
+                target_key = old_from + number - new_from
+                yield from json_patch(old[target_key], new[number], f"{path}/{target_key}")

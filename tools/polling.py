@@ -1,4 +1,4 @@
-"""Waiting for what announces itself to nobody: another process that starts."""
+"""Poll for conditions that cannot be watched, such as another process becoming ready."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ TIMEOUT_S = 60.0
 POLL_INTERVAL_S = 0.02
 
 
-def poll_until(holds: Callable[[], bool], what: str, limit_s: float = TIMEOUT_S) -> None:
-    """Ask until the answer is yes; fails when it stays no."""
+def poll_until(predicate: Callable[[], bool], what: str, limit_s: float = TIMEOUT_S) -> None:
+    """Poll until the predicate is true. Raise AssertionError on timeout."""
     deadline = time.monotonic() + limit_s
-    while not holds():
-        assert time.monotonic() < deadline, f"this did not come within {limit_s:g} s: {what}"
+    while not predicate():
+        assert time.monotonic() < deadline, f"timed out after {limit_s:g} s waiting for {what}"
         time.sleep(POLL_INTERVAL_S)

@@ -1,4 +1,4 @@
-"""A program that is started, ended or killed, and started again with the same words."""
+"""Start, stop and restart subprocesses."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ GO_ENV = {"GOGC": "off", "GOMEMLIMIT": "256MiB", "GOMAXPROCS": "1"}
 
 
 class ManagedProcess:
-    """Its output goes to the end of `log`, whose name says which program it is."""
+    """A restartable process whose output is appended to `log`."""
 
     def __init__(
         self,
-        words: Sequence[str | Path],
+        command: Sequence[str | Path],
         log: Path,
         environment: Mapping[str, str] | None = None,
         *,
@@ -31,7 +31,7 @@ class ManagedProcess:
             ForkedCommand if fork else subprocess.Popen
         )
         self.log = log
-        self._words = [str(each) for each in words]
+        self._command = [str(each) for each in command]
         self._environment = {**os.environ, **(environment or {})}
         self._process: subprocess.Popen[bytes] | ForkedCommand | None = None
 
@@ -42,10 +42,10 @@ class ManagedProcess:
 
     def start(self) -> None:
         with self.log.open("ab") as log:
-            self._process = self._spawn(self._words, cwd=ROOT, stdout=log, stderr=log, env=self._environment)
+            self._process = self._spawn(self._command, cwd=ROOT, stdout=log, stderr=log, env=self._environment)
 
     def stop(self, signum: int = signal.SIGTERM) -> None:
-        """End it in order, or by SIGKILL as a power failure would; nothing happens when it does not run."""
+        """Signal the process and wait for it to exit. Do nothing if it is not running."""
         process, self._process = self._process, None
         if process is None:
             return
@@ -58,7 +58,7 @@ class ManagedProcess:
             raise
 
     def assert_running(self) -> None:
-        """Fail with what it said when it has ended by itself."""
+        """Fail with the end of the log if the process has exited."""
         assert self._process is not None, f"{self.log.name} was not started"
         assert self._process.poll() is None, f"{self.log.name} has ended: {self.output()[-2000:]}"
 
@@ -66,7 +66,7 @@ class ManagedProcess:
         return self.log.read_text(errors="replace") if self.log.exists() else ""
 
     def logged_errors(self) -> str:
-        """What it logged about faults of its own."""
+        """Return the error and traceback lines in the log."""
         return "\n".join(
             line for line in self.output().splitlines() if "Traceback" in line or '"level": "error"' in line
         )

@@ -1,245 +1,250 @@
-# What a condition reason means to whoever is called, and what to do. `python -m tools.generate` makes docs/runbooks.md of it.
+# The meaning and recommended action for each condition reason. `make manifests` generates docs/runbooks.md from this file.
 Accepted:
-  do: Nothing.
-  meaning: All is well.
+  meaning: The object is valid and its controller has accepted it.
+  action: None.
 AccessTokenInactive:
-  do: Make a new token with the same permissions and put it into the Secret; the identity is checked again at once.
-  meaning: Cloudflare says that the token is disabled or expired.
+  meaning: The Cloudflare API token is disabled or expired.
+  action: Create a token with the same permissions and store it in the Secret. The identity is rechecked immediately.
 AccessTokenInvalid:
-  do: 'Compare the Secret''s entry with the token: no quotes, no line break. Put a right one in.'
-  meaning: Cloudflare does not know the token.
+  meaning: Cloudflare does not recognize the API token.
+  action: Check that the Secret contains the correct token, without quotes or a line break.
 AccessTokenUnavailable:
-  do: Check `spec.accessToken.secretRef.key` against `kubectl get secret NAME -o jsonpath={.data}`, and that the managers may read Secrets
-    (`providers.cloudflare.enabled` in the chart).
-  meaning: The Secret is there but has no usable entry of the name that the identity gives.
+  meaning: The Secret exists but has no usable value for the referenced key.
+  action: Compare `spec.accessToken.secretRef.key` with the keys in `kubectl describe secret NAME`. Check that the manager
+    can read Secrets, which the chart allows when `providers.cloudflare.enabled` is true.
 AccountMismatch:
-  do: Correct `spec.accountID`, or the role that is assumed; nothing has been done in the other account.
-  meaning: The credentials belong to another AWS account than the identity names.
+  meaning: The AWS credentials belong to a different account than `spec.accountID`.
+  action: Correct `spec.accountID` or the assumed role. No changes were made in the other account.
 AssumeRoleFailed:
-  do: Look at the trust policy of the role that the message names, and at the external ID.
-  meaning: AWS refuses to let the credentials take the role.
+  meaning: AWS STS denied the AssumeRole request.
+  action: Check the external ID and the trust policy of the role named in the message.
 CloudflareAccountAmbiguous:
-  do: Make a token for exactly one account.
-  meaning: The token reaches several accounts.
+  meaning: The API token has access to more than one Cloudflare account.
+  action: Create a token that is scoped to one account.
 CloudflareAccountNotFound:
-  do: Give the token a permission on the account.
-  meaning: The token reaches no account.
+  meaning: The API token has no access to any Cloudflare account.
+  action: Grant the token a permission on the account.
 CredentialUnavailable:
-  do: Give the ServiceAccount `dns-api-manager` a role (`manager.serviceAccount.annotations`) or the pod credentials (`manager.extraEnv`).
-  meaning: The manager finds no AWS credentials to begin with.
+  meaning: The manager found no AWS credentials.
+  action: Attach an IAM role to the `dns-api-manager` ServiceAccount with `manager.serviceAccount.annotations`, or supply
+    credentials with `manager.extraEnv`.
 DNSProbeFailed:
-  do: Ask the server that the message names with `dig @SERVER NAME`. Do not release the address before; a waiver is for what an operator has
-    proven otherwise.
-  meaning: A server of the zone did not answer, or there is no observation of exactly this claim yet.
+  meaning: One of the zone's name servers did not respond, or this RecordWithdrawal has not been probed yet.
+  action: Query the server named in the message with `dig @SERVER NAME`. Do not release the address yet. Create a RecordWithdrawalWaiver
+    only after verifying the withdrawal manually.
 DeniedByPolicy:
-  do: The message names the policy. Ask its owner; no retry helps.
-  meaning: A class or platform policy denies the object, or the Zone overlaps another namespace's Zone or records.
+  meaning: A ZoneClass or platform policy denies the object, or the Zone overlaps another namespace's Zone or records.
+  action: Contact the owner of the policy named in the message. Retrying does not help.
 EndpointProviderCapabilityConflict:
-  do: '`kubectl get endpointprovidercapabilities` and delete the one that is not the installation''s.'
-  meaning: Two EndpointProviderCapabilities stand for one Provider version.
+  meaning: More than one EndpointProviderCapability refers to the same Provider version.
+  action: Run `kubectl get endpointprovidercapabilities` and delete the one that is not part of the installation.
 EndpointRecordSetConversionDenied:
-  do: 'Run `helm upgrade`: the right to create conversions comes with the provider''s switch.'
-  meaning: The API server does not let the manager ask the conversion API.
+  meaning: The manager lacks RBAC permission to call the conversion API.
+  action: Run `helm upgrade` with the provider enabled to restore the permission.
 EndpointRecordSetConversionFailed:
-  do: Follow the message; it is usually a load balancer of a kind that the provider does not know.
-  meaning: The provider says that the target cannot be published.
+  meaning: The provider cannot publish the endpoint's target.
+  action: See the message. The usual cause is a load balancer type that the provider does not support.
 EndpointRecordSetConversionInvalid:
-  do: 'Managers and capability are probably of different versions: finish the rollout. With a provider of your own, fix its API.'
-  meaning: The conversion API answered what cannot be used.
+  meaning: The conversion API returned an invalid response.
+  action: Finish any rollout in progress, because the manager and EndpointProviderCapability versions may differ. For a custom
+    provider, fix its conversion API.
 EndpointRecordSetConversionUnavailable:
-  do: '`kubectl get apiservices | grep endpoint` says why; look at the managers and at the certificate of the webhook. RecordSets stay as
-    they are.'
-  meaning: The conversion API does not answer.
+  meaning: The conversion API is not responding.
+  action: Check `kubectl get apiservices`, the manager pods and the webhook certificate. Existing RecordSets are unaffected.
 EndpointRecordSetConversionUnsupported:
-  do: Switch the conversion API of the provider on (`endpoint.conversionAPI.enabled`).
-  meaning: Nobody converts endpoints for the Zone's Provider version.
+  meaning: The Zone's Provider version has no endpoint conversion API.
+  action: Set `providers.NAME.endpoint.conversionAPI.enabled` to true in the chart.
 ExternalResourceMismatch:
-  do: Compare the fields that the message names and correct the claim, or the resource at the provider. Nothing has been overwritten.
-  meaning: What is to be adopted is there but is something else than the claim says.
+  meaning: The zone or records to adopt exist at the provider but do not match the spec.
+  action: Correct the fields named in the message, either in the spec or at the provider. Nothing was overwritten.
 ExternalResourceNotFound:
-  do: Check the identifier in `spec.adoption` and the account of the identity.
-  meaning: What is to be adopted is not there.
+  meaning: The zone or records to adopt do not exist at the provider.
+  action: Check the ID in `spec.adoption` and the identity's account.
 HostnamesNotResolved:
-  do: '`kubectl get endpointrecordset NAME -o yaml` and read `status.hostnames[].conditions`.'
-  meaning: Several hostnames of the endpoint have different troubles.
+  meaning: Several of the endpoint's hostnames failed for different reasons.
+  action: Read `status.hostnames[].conditions` in `kubectl get endpointrecordset NAME -o yaml`.
 IdentityNotResolved:
-  do: Apply it, or look at its own conditions.
-  meaning: The class's identity is not there or not judged yet.
+  meaning: The ZoneClass's identity does not exist or has not been reconciled yet.
+  action: Create the identity, or check its conditions.
 InvalidAdoption:
-  do: Correct `spec.adoption` as the message says.
-  meaning: The adoption cannot be carried out whatever its schema says.
+  meaning: The provider cannot use `spec.adoption`.
+  action: Correct `spec.adoption` as described in the message.
 InvalidAssumeRoleChain:
-  do: Correct `spec` as the message says.
-  meaning: The chain of roles of the identity cannot be followed.
+  meaning: The identity's chain of IAM roles is invalid.
+  action: Correct the field named in the message.
 InvalidCredentialSource:
-  do: Correct `spec` as the message says.
-  meaning: The identity names a source of credentials that there is not.
+  meaning: The identity specifies an unsupported credential source.
+  action: Correct the field named in the message.
 InvalidHostname:
-  do: Correct the annotation or the route.
-  meaning: The hostname is none that DNS can hold.
+  meaning: The hostname is not a valid DNS name.
+  action: Correct the Service annotation or the HTTPRoute.
 InvalidIdentityRef:
-  do: Correct `spec.identityRef` of the ZoneClass, or look at the identity's Accepted.
-  meaning: The class names an identity where none is needed, or none where one is; or the identity is refused.
+  meaning: The ZoneClass omits a required identity, references one that the provider does not use, or references a rejected
+    identity.
+  action: Correct the ZoneClass's `spec.identityRef`, or check the identity's Accepted condition.
 InvalidParameters:
-  do: The message names every field. Zones of the class stay as they were.
-  meaning: The parameters of the class do not fit the provider.
+  meaning: The ZoneClass parameters are invalid for the provider.
+  action: Correct the fields listed in the message. Existing zones are unchanged.
 InvalidProvider:
-  do: '`kubectl get providers`; switch the provider on in the chart, or correct `spec.provider`.'
-  meaning: The Provider or its version is missing, broken, no longer served, or not run by the controller.
+  meaning: The Provider or its version is missing, invalid, no longer served, or not handled by the controller.
+  action: Check `kubectl get providers`. Enable the provider in the chart, or correct `spec.provider`.
 InvalidProviderPayload:
-  do: The message names every field. This is seen when the Provider has changed since admission.
-  meaning: Options or adoption break the Provider's schema or one of its rules.
+  meaning: '`spec.options` or `spec.adoption` violates the Provider''s schema or validation rules.'
+  action: Correct the fields listed in the message. This happens when the Provider changes after the object was admitted.
 InvalidRegion:
-  do: Correct `spec.region`.
-  meaning: AWS has no such region.
+  meaning: The AWS region does not exist.
+  action: Correct `spec.region`.
 InvalidSecretRef:
-  do: Give `spec.accessToken.secretRef` a name and a key.
-  meaning: The reference to the Secret is incomplete.
+  meaning: The Secret reference is incomplete.
+  action: Set both `name` and `key` in `spec.accessToken.secretRef`.
 InvalidWaiver:
-  do: Compare its claim's name and UID, digest and address with the withdrawal; make a new waiver, since its spec is immutable.
-  meaning: The waiver fits no withdrawal.
+  meaning: The waiver does not match any RecordWithdrawal.
+  action: Compare the waiver's `claimRef`, `specDigest` and `address` with the RecordWithdrawal. The spec is immutable, so
+    create a new waiver.
 InvalidWithdrawal:
-  do: 'The message says what is missing: the Zone, its binding, a field; or the Zone has more than 256 of them: archive those that are proven.'
-  meaning: The withdrawal means nothing that can be observed.
+  meaning: The RecordWithdrawal cannot be verified as specified.
+  action: Correct the Zone, binding or field named in the message. If the Zone has more than 256 withdrawals, archive the
+    verified ones.
 InvalidZoneClassRef:
-  do: Correct `spec.zoneClassRef`.
-  meaning: The reference to the class can never lead to one.
+  meaning: The ZoneClass reference is malformed.
+  action: Correct `spec.zoneClassRef`.
 InvalidZoneRef:
-  do: Correct `spec.zoneRef` or `spec.name`.
-  meaning: The reference to the Zone can never lead to one, or the name does not fit into it.
+  meaning: The Zone reference is malformed, or the record name is too long for the Zone's domain.
+  action: Correct `spec.zoneRef` or `spec.name`.
 ManagedResourceMismatch:
-  do: 'Changing these is not a move: make a new Zone beside the old one, then delete the old one. A ledger that is left over does not go with
-    this Zone: delete the Zone, and then the ZoneUnit, whose provider cleans up.'
-  meaning: What is managed belongs to another domain, Provider or class.
+  meaning: The existing ZoneUnit or provider resource belongs to a different domain, Provider or ZoneClass.
+  action: To migrate, create a new Zone and then delete the old one. To remove a stale ZoneUnit, delete the Zone first and
+    then the ZoneUnit. Its provider then cleans up.
 NamespaceNotResolved:
-  do: It passes within seconds; if not, look at the managers' log for `namespaces`.
-  meaning: The labels of the namespace are not known yet.
+  meaning: The manager has not read the namespace's labels yet.
+  action: Wait a few seconds. If the condition persists, search the manager logs for `namespaces`.
 NoMatchingListener:
-  do: Give the Gateway a listener with the hostname, or correct the HTTPRoute.
-  meaning: No listener of the Gateway that takes the HTTPRoute has the hostname.
+  meaning: No Gateway listener that allows the HTTPRoute matches the hostname.
+  action: Add a listener for the hostname, or correct the HTTPRoute.
 NotAccepted:
-  do: Look at its Accepted condition.
-  meaning: The withdrawal itself is not accepted.
+  meaning: The RecordWithdrawal has not been accepted.
+  action: Check its Accepted condition.
 NotAllowed:
-  do: Ask the owner of the Zone for a grant (`spec.allowedRecordSets`) of that name with type A or AAAA.
-  meaning: The ZoneClass or the Zone does not allow the withdrawal.
+  meaning: The ZoneClass or Zone does not allow the RecordWithdrawal.
+  action: Ask the Zone's owner to grant the name, with type A or AAAA, in `spec.allowedRecordSets`.
 NotAllowedByZone:
-  do: Ask its owner for a grant in `spec.allowedRecordSets`. Records that were there before are frozen, not deleted.
-  meaning: The Zone grants the namespace neither this name nor this type.
+  meaning: The Zone does not allow this namespace to use the record name or type.
+  action: Ask the Zone's owner for a grant in `spec.allowedRecordSets`. Published records are kept but no longer updated.
 NotAllowedByZoneClass:
-  do: Ask its owner for a grant in `spec.allowedZones`, or label the namespace.
   meaning: The ZoneClass does not allow the Zone's namespace, domain or adoption.
+  action: Ask the ZoneClass's owner for a grant in `spec.allowedZones`, or label the namespace to match an existing grant.
 NotWithdrawn:
-  do: Do not release it. Look at Withdrawn for the server.
-  meaning: The address may still be answered.
+  meaning: DNS may still return the address.
+  action: Do not release the address. The Withdrawn condition identifies the name server.
 OperatorAuthorizedRelease:
-  do: Nothing.
-  meaning: An operator has waived the proof.
+  meaning: An operator waived verification, so the address can be released.
+  action: None.
 OwnerStateNotResolved:
-  do: 'After a restore from a backup: apply the missing claims and ZoneUnits. A part that is lost for good is taken out of `spec.parts` of
-    part 0.'
-  meaning: The ledger says that somebody owns the record whose claim has not come back, or a part of the ledger is missing.
+  meaning: The ZoneUnit assigns the record to a RecordSet that does not exist, or a ZoneUnit part is missing.
+  action: If you are restoring a backup, apply the remaining RecordSets and ZoneUnits. If a part is permanently lost, remove
+    it from `spec.parts` of part 0.
 Programmed:
-  do: Nothing.
-  meaning: All is well.
+  meaning: The provider has published the desired state.
+  action: None.
 ProviderAccessDenied:
-  do: Compare their permissions with those that the provider's page lists; for Route 53 docs/route53-policy.json.
-  meaning: The provider's API refuses the credentials for this request.
+  meaning: The provider's API denied the request.
+  action: Compare the credentials' permissions with those in the provider's guide. For Route 53, see `docs/route53-policy.json`.
 ProviderChangeDeferred:
-  do: 'Nothing, unless it lasts: then look at the Zone''s Programmed.'
-  meaning: The change waits for others of its kind.
+  meaning: The change is waiting for other changes in the zone.
+  action: If the condition persists, check the Zone's Programmed condition.
 ProviderChangePending:
-  do: 'On a Zone with a held step: read the step with `dns-api plan`, then confirm it with the annotation that the message gives. Hosted:
-    look for a name server that is behind in `kubectl get hostedzone NAME -o yaml`.'
-  meaning: A change is on its way, or something has to happen first; the message says which.
+  meaning: A change is in progress or is waiting for the prerequisite named in the message.
+  action: If the change guard blocked it, review it with `dns-api plan` and add the confirmation annotation from the message.
+    For a hosted zone, check for a lagging name server in `kubectl get hostedzone NAME -o yaml`.
 ProviderConflict:
-  do: Adopt it, remove it at the provider, or delete the claim. With two Zones of one domain the older one is served.
-  meaning: Something that is not ours is in the way.
+  meaning: The provider already has a zone or record with this name that the object does not own.
+  action: Adopt it, remove it at the provider, or delete your Zone or RecordSet. If two Zones have the same domain, the older
+    one is served.
 ProviderConversionFailed:
-  do: The message has the webhook's or the rule's words. Correct the payload, or write it in the storage version.
-  meaning: The payload could not be brought to the Provider's storage version.
+  meaning: The provider-specific fields could not be converted to the Provider's storage version.
+  action: Fix the conversion error in the message, or use the storage version.
 ProviderConversionUnavailable:
-  do: Look at its Service, certificate and log. Nothing changes until it answers.
-  meaning: The Provider's conversion webhook does not answer.
+  meaning: The Provider's conversion webhook is not responding.
+  action: Check the webhook's Service, certificate and logs. Changes resume when it recovers.
 ProviderIdentityNotReady:
-  do: Look at its Ready condition.
-  meaning: The identity cannot be used at the moment.
+  meaning: The ZoneClass's identity is not ready.
+  action: Check the identity's Ready condition.
 ProviderInvalidRequest:
-  do: The message has the provider's words. Correct the claim that it names.
-  meaning: The provider's API refuses the content; for hosted, a name server rejects the snapshot.
+  meaning: The provider's API rejected the data. For a hosted zone, a name server rejected the snapshot.
+  action: Correct the Zone or RecordSet according to the provider's error in the message.
 ProviderMismatch:
-  do: Make `spec.provider` the same in both.
-  meaning: Claim and class, or claim and Zone, name different Providers.
+  meaning: A Zone and its ZoneClass, or a RecordSet and its Zone, specify different Providers.
+  action: Use the same `spec.provider` in both objects.
 ProviderStorageVersionNotResolved:
-  do: '`kubectl get provider NAME -o yaml`; apply the Provider of the installation again.'
-  meaning: The Provider has not exactly one storage version.
+  meaning: The Provider does not have exactly one storage version.
+  action: Check `kubectl get provider NAME -o yaml`, and reapply the Provider from the installation.
 ProviderUnavailable:
-  do: Look at the provider's status page and at the network policy; for hosted at `kubectl -n dns-api-system get pods,endpointslices`. What
-    is published stays published.
-  meaning: The provider's API does not answer; for hosted, no name server is live.
+  meaning: The provider's API is not responding. For a hosted zone, no name server is ready.
+  action: Check the provider's status page and your NetworkPolicies. For a hosted zone, check `kubectl -n dns-api-system get
+    pods,endpointslices`. Published records are not deleted.
 Ready:
-  do: Nothing.
-  meaning: All is well.
+  meaning: The identity's credentials are usable.
+  action: None.
 ReconcileError:
-  do: The manager's log has the error under the object's key.
-  meaning: The controller failed and tries again.
+  meaning: Reconciliation failed and will be retried.
+  action: Search the manager logs for the object's namespace and name.
 Reconciling:
-  do: 'Nothing, unless it lasts for minutes: then look whether a manager leads (`kubectl -n dns-api-system get lease dns-api-manager`).'
-  meaning: The answer is still to come, or the change guard holds the change.
+  meaning: The controller has not reported a result yet, or the change guard is blocking the change.
+  action: If this lasts for minutes, check that a leader is elected with `kubectl -n dns-api-system get lease dns-api-manager`.
 RecordSetConflict:
-  do: The message names the owner. Delete one of the two; the older one keeps the record.
-  meaning: Another RecordSet owns the name and type, or the two cannot share a name.
+  meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it.
+  action: Delete one of the two RecordSets. Until then, the owner named in the message keeps the record.
 RecordSetNotOwned:
-  do: Delete it, or let it stand; it is not touched.
-  meaning: A RecordSet of that name was made by somebody else.
+  meaning: A RecordSet with the generated name exists but does not belong to this endpoint.
+  action: Delete that RecordSet if the endpoint should replace it. The controller does not modify it.
 RecordSetRejected:
-  do: The message has the refusal's words.
-  meaning: The API refused the RecordSet that was made of the endpoint.
+  meaning: The API server rejected a RecordSet generated from the endpoint.
+  action: Fix the error quoted in the message.
 Resolved:
-  do: Nothing.
-  meaning: All is well.
+  meaning: The endpoint's hostnames were converted to RecordSets.
+  action: None.
 RouteNotAccepted:
-  do: Look at the route's own status.
-  meaning: A parent of the route has not accepted it.
+  meaning: A parent Gateway has not accepted the route.
+  action: Check the route's status.
 SecretNotFound:
-  do: Create it in the identity's namespace; it is looked at again at once.
-  meaning: The Secret that the identity names is not there.
+  meaning: The Secret referenced by the identity does not exist.
+  action: Create the Secret in the identity's namespace. The identity is rechecked immediately.
 StillPublished:
-  do: 'The message names it. Find the record: `dig @SERVER NAME`; secondaries follow after the zone''s refresh time.'
-  meaning: A server still gives the address.
+  meaning: A name server still returns the address.
+  action: Query the server named in the message with `dig @SERVER NAME`. Secondaries can lag by the SOA refresh interval.
 TooManyHostnames:
-  do: Spread them over several Services or Gateways.
-  meaning: The endpoint has more hostnames than one object may.
+  meaning: The endpoint exceeds the hostname limit for one object.
+  action: Split the hostnames across several Services or Gateways.
 UnsupportedAnnotation:
-  do: Take the annotation that the message names off the Service, or name its hostnames in `endpoint.dns.appthrust.io/hostnames`.
-  meaning: The Service asks external-dns for something that dns-api does not do, so its hostnames are left out.
+  meaning: The Service has an unsupported external-dns annotation, so its hostnames are skipped.
+  action: Remove the annotation named in the message, or list the hostnames in `endpoint.dns.appthrust.io/hostnames`.
 UnsupportedProvider:
-  do: Prove it by hand, then make a waiver.
-  meaning: The Provider cannot prove withdrawals.
+  meaning: The Provider cannot verify withdrawals.
+  action: Verify the withdrawal manually, then create a RecordWithdrawalWaiver.
 Verified:
-  do: Nothing.
-  meaning: All is well.
+  meaning: The withdrawal was verified, so the address can be released.
+  action: None.
 WaiverMismatch:
-  do: Make a new waiver for the claim as it is now.
-  meaning: The waiver that stands in the ledger does not fit the claim any more.
+  meaning: The waiver recorded in the ZoneUnit no longer matches the RecordWithdrawal.
+  action: Create a new waiver for the current RecordWithdrawal.
 Withdrawn:
-  do: Nothing.
-  meaning: All is well.
+  meaning: The zone's name servers no longer return the address.
+  action: None.
 ZoneClassNotAccepted:
-  do: Look at its Accepted condition.
-  meaning: The class is refused.
+  meaning: The ZoneClass was rejected.
+  action: Check the ZoneClass's Accepted condition.
 ZoneClassNotResolved:
-  do: 'Apply it. If it is there: is the provider switched on, and is `spec.controllerName` its controller''s?'
-  meaning: The class is not there yet, or its controller has not judged it.
+  meaning: The ZoneClass does not exist or has not been reconciled yet.
+  action: Create the ZoneClass. If it exists, check that its provider is enabled and that `spec.controllerName` is correct.
 ZoneDeleting:
-  do: Nothing, or apply the Zone again when it is gone.
   meaning: The Zone is being deleted.
+  action: If you still need the Zone, re-create it after the deletion completes.
 ZoneNotAccepted:
-  do: Look at its Accepted condition.
-  meaning: The Zone is refused or being deleted.
+  meaning: The Zone was rejected or is being deleted.
+  action: Check the Zone's Accepted condition.
 ZoneNotFound:
-  do: Make the Zone, or correct the hostname.
-  meaning: No Zone has a domain that the hostname lies in.
+  meaning: No Zone contains the hostname.
+  action: Create a Zone for the domain, or correct the hostname.
 ZoneNotResolved:
-  do: Apply it.
-  meaning: The Zone is not there yet.
+  meaning: The referenced Zone does not exist.
+  action: Create the Zone.

@@ -1,4 +1,4 @@
-{{/* Names are fixed: definitions are the cluster's, so there is one installation in it. */}}
+{{/* Object names are fixed because CRDs are cluster-scoped, so a cluster has only one installation. */}}
 
 {{- define "dns-api.labels" -}}
 app.kubernetes.io/name: dns-api
@@ -20,7 +20,7 @@ app.kubernetes.io/component: {{ . }}
 {{ .image.repository }}:{{ .image.tag | default .root.Chart.AppVersion }}
 {{- end }}
 
-{{/* The names of the providers that are on, as JSON. */}}
+{{/* Names of the enabled providers, as JSON. */}}
 {{- define "dns-api.enabled" -}}
 {{- $names := list }}
 {{- range $name, $provider := .Values.providers }}{{ if $provider.enabled }}{{ $names = append $names $name }}{{ end }}{{ end }}
@@ -39,7 +39,7 @@ app.kubernetes.io/component: {{ . }}
 {{- $names | toJson }}
 {{- end }}
 
-{{/* Where a manager is asked whether it is well: there where it answers the API server, if it does. */}}
+{{/* Port for manager probes: the webhook port if webhooks are enabled, otherwise the HTTP port. */}}
 {{- define "dns-api.manager-port" -}}
 {{- if .Values.webhook.service.enabled -}}
 port: webhook
@@ -53,21 +53,21 @@ port: http
 {{- if .Values.webhook.certManager.enabled }}dns-api-webhook-tls{{ else }}{{ .Values.webhook.tls.secretName }}{{ end }}
 {{- end }}
 
-{{/* The port of a URL, said or meant. */}}
+{{/* The explicit port of a URL, or the default for its scheme. */}}
 {{- define "dns-api.url-port" -}}
 {{- $url := urlParse . -}}
 {{- trimPrefix ":" (regexFind ":[0-9]+$" $url.host) | default (ternary "443" "80" (eq $url.scheme "https")) -}}
 {{- end }}
 
-{{/* The text of a generated manifest, `file`, with the labels of the release. */}}
+{{/* The generated manifest `file` with the release labels added. */}}
 {{- define "dns-api.manifest" -}}
 {{- $labels := include "dns-api.labels" .root | nindent 4 }}
 {{- regexReplaceAllLiteral "(?m)^metadata:$" (.root.Files.Get .file) (printf "metadata:\n  labels:%s" $labels) }}
 {{- end }}
 
-{{/* What pods of every component have in common; `part` are the component's values. */}}
+{{/* Pod spec fields shared by all components. `part` contains the component's values. */}}
 {{- define "dns-api.pod" -}}
-# Environment variables named after Services would only get in the way of those that options have.
+# Service link variables could collide with the environment variables that set flags.
 enableServiceLinks: false
 {{- if .part.hostNetwork }}
 hostNetwork: true
@@ -108,7 +108,7 @@ app.kubernetes.io/component: {{ .component }}
 {{- end }}
 {{- end }}
 
-{{/* How pods are replaced: a new one first, unless two cannot stand on one node because they have the node's ports. */}}
+{{/* Rolling update strategy. Start the new pod first, unless it would conflict with the old one on host ports. */}}
 {{- define "dns-api.strategy" -}}
 type: RollingUpdate
 rollingUpdate:
@@ -125,7 +125,7 @@ seccompProfile:
   type: RuntimeDefault
 {{- end }}
 
-{{/* Pods of one component on different machines and zones, as far as there are any. */}}
+{{/* Spread a component's pods across nodes and availability zones where possible. */}}
 {{- define "dns-api.spread" -}}
 {{- range $key := list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
 - maxSkew: 1

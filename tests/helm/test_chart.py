@@ -205,9 +205,9 @@ def test_custom_certificate_does_not_need_cert_manager() -> None:
 @pytest.mark.parametrize(
     ("settings", "told"),
     [
-        ((*only_providers("hosted"), *OWN_CERTIFICATE), "providers.hosted.enabled: found true, allowed: only with"),
-        ((*only_providers("external"), *NO_WEBHOOK), "providers.external.enabled: found true, allowed: only with"),
-        (("webhook.certManager.enabled=false",), "webhook.tls: found no secretName and caBundle"),
+        ((*only_providers("hosted"), *OWN_CERTIFICATE), "providers.hosted.enabled: requires webhook.service.enabled"),
+        ((*only_providers("external"), *NO_WEBHOOK), "providers.external.enabled: requires webhook.service.enabled"),
+        (("webhook.certManager.enabled=false",), "webhook.tls: secretName and caBundle are required"),
         (("providers.bind.enabled=true",), "additional properties 'bind' not allowed"),
         (("manager.replicas=0",), "minimum"),
         (("manager.log.level=loud",), "value must be one of"),
@@ -218,15 +218,15 @@ def test_custom_certificate_does_not_need_cert_manager() -> None:
         (("manger.replicas=2",), "additional properties 'manger' not allowed"),
         (("manager.replica=2",), "at '/manager': additional properties 'replica' not allowed"),
         (("networkPolicy.manager.egress=1",), "additional properties 'egress' not allowed"),
-        (("commonLabels.helm\\.sh/chart=x",), "commonLabels: found helm.sh/chart, allowed: any but"),
-        (("commonLabels.a=x", "manager.podLabels.a=y"), "manager.podLabels: found a, allowed: labels that are not in"),
+        (("commonLabels.helm\\.sh/chart=x",), "commonLabels: label helm.sh/chart is managed by the chart"),
+        (("commonLabels.a=x", "manager.podLabels.a=y"), "manager.podLabels: label a is already set in commonLabels"),
         (
             (*only_providers("hosted"), *ON_NODES, "providers.hosted.server.port=53"),
-            "providers.hosted.server.port: found 53, allowed: 1024 or more with hostNetwork",
+            "providers.hosted.server.port: must be at least 1024 with hostNetwork, got 53",
         ),
         (
             (*only_providers("hosted"), *ON_NODES, "providers.hosted.server.hostPort=53"),
-            "providers.hosted.server.hostPort: found one, allowed: none with hostNetwork",
+            "providers.hosted.server.hostPort: cannot be combined with hostNetwork",
         ),
     ],
     ids=lambda value: value if isinstance(value, str) else ",".join(value)[-50:],

@@ -164,67 +164,73 @@ def test_rendered_objects_are_consistent(row: tuple[str, ...]) -> None:
         ((f"{SERVER}.httpPort=80",), f"at '/{SERVER.replace('.', '/')}/httpPort': minimum: got 80, want 1,024"),
         (
             ("manager.httpPort=9443",),
-            "manager.webhookPort: found 9443, allowed: another port than that of manager.httpPort",
+            "manager.webhookPort: port 9443 is already used by manager.httpPort",
         ),
-        ((f"{SERVER}.port=8080",), f"{SERVER}.port: found 8080, allowed: another port than that of {SERVER}.httpPort"),
-        ((f"{TLS}.enabled=true", f"{TLS}.port=5353"), f"{TLS}.port: found 5353, allowed: another port than that of"),
+        ((f"{SERVER}.port=8080",), f"{SERVER}.port: port 8080 is already used by {SERVER}.httpPort"),
+        ((f"{TLS}.enabled=true", f"{TLS}.port=5353"), f"{TLS}.port: port 5353 is already used by"),
         (
             ("manager.hostNetwork=true", f"{SERVER}.hostNetwork=true"),
-            f"{SERVER}.httpPort: found 8080, allowed: another port than that of manager.httpPort",
+            f"{SERVER}.httpPort: port 8080 is already used by manager.httpPort",
         ),
-        (("manager.hostNetwork=true", f"{SERVER}.hostPort=9443"), f"{SERVER}.hostPort: found 9443, allowed: another"),
-        ((f"{SERVER}.hostPort=53", f"{TLS}.hostPort=53"), f"{TLS}.hostPort: found 53, allowed: another port than that"),
+        (("manager.hostNetwork=true", f"{SERVER}.hostPort=9443"), f"{SERVER}.hostPort: port 9443 is already used by"),
+        ((f"{SERVER}.hostPort=53", f"{TLS}.hostPort=53"), f"{TLS}.hostPort: port 53 is already used by"),
         (
             (f"{SERVER}.hostNetwork=true", f"{TLS}.enabled=true", f"{TLS}.port=853"),
-            f"{TLS}.port: found 853, allowed: 1024 or more with hostNetwork",
+            f"{TLS}.port: must be at least 1024 with hostNetwork, got 853",
         ),
-        ((f"{SERVER}.hostNetwork=true", f"{TLS}.hostPort=853"), f"{TLS}.hostPort: found one, allowed: none with hostN"),
+        ((f"{SERVER}.hostNetwork=true", f"{TLS}.hostPort=853"), f"{TLS}.hostPort: cannot be combined with hostNetwork"),
         ((f"{TLS}.enabled=true", f"{TLS}.secretName="), "tls/secretName': minLength"),
         (
             (f"{SERVICE}.type=NodePort", f"{SERVICE}.clusterIP=None"),
-            f"{SERVICE}.clusterIP: found None, allowed: an addr",
+            f"{SERVICE}.clusterIP: cannot be None with Service type NodePort",
         ),
-        ((f"{SERVICE}.nodePort=30053", f"{SERVICE}.tlsNodePort=30053"), f"{SERVICE}.tlsNodePort: found 30053, allowed"),
+        (
+            (f"{SERVICE}.nodePort=30053", f"{SERVICE}.tlsNodePort=30053"),
+            f"{SERVICE}.tlsNodePort: port 30053 is already used by",
+        ),
         ((f"{SERVICE}.ipFamilies={{IPv4,IPv4}}",), "ipFamilies': items at 0 and 1 are equal"),
         (
             (f"{SERVICE}.ipFamilies={{IPv4,IPv6}}", f"{SERVICE}.ipFamilyPolicy=SingleStack"),
-            f"{SERVICE}.ipFamilies: found two, allowed: one with ipFamilyPolicy SingleStack",
+            f"{SERVICE}.ipFamilies: must have at most one entry with ipFamilyPolicy SingleStack",
         ),
         (
             (f"{SERVICE}.ipFamilies={{IPv6,IPv4}}", f"{SERVICE}.clusterIP=10.0.0.53"),
-            f"{SERVICE}.clusterIP: found 10.0.0.53, allowed: an address of IPv6, which is the first of ipFamilies",
+            f"{SERVICE}.clusterIP: 10.0.0.53 must be an IPv6 address",
         ),
         (("tracing.endpoint=http://",), "tracing/endpoint': 'http://' does not match pattern"),
-        (("tracing.endpoint=http:///v1/traces",), "tracing.endpoint: found http:///v1/traces, allowed: http:// or"),
-        (("tracing.endpoint=http://a:port/",), "tracing.endpoint: found http://a:port/, allowed: http:// or"),
-        (("tracing.endpoint=http://a:70000/",), "tracing.endpoint: found port 70000, allowed: 1 to 65535"),
+        (("tracing.endpoint=http:///v1/traces",), "tracing.endpoint: invalid URL http:///v1/traces;"),
+        (("tracing.endpoint=http://a:port/",), "tracing.endpoint: invalid URL http://a:port/;"),
+        (("tracing.endpoint=http://a:70000/",), "tracing.endpoint: port must be between 1 and 65535, got 70000"),
         (
             (*only_providers("route53"), *OWN_CERTIFICATE.replace(PEM, "Y2E=").split(",")),
-            "webhook.tls.caBundle: found something else, allowed: certificates in PEM",
+            "webhook.tls.caBundle: must contain base64-encoded PEM",
         ),
         (("manager.image.repository=a@sha256:00",), "manager/image/repository': 'a@sha256:00' does not match pattern"),
         (
             ("monitoring.dashboard.labels.helm\\.sh/chart=x",),
-            "monitoring.dashboard.labels: found helm.sh/chart, allowed",
+            "monitoring.dashboard.labels: label helm.sh/chart is managed by the chart",
         ),
         (
             ("commonLabels.a=x", "monitoring.serviceMonitor.labels.a=y"),
-            "monitoring.serviceMonitor.labels: found a, allowed: labels that are not in commonLabels",
+            "monitoring.serviceMonitor.labels: label a is already set in commonLabels",
         ),
-        (("manager.extraArgs={--webhook-listen=:1}",), "manager.extraArgs: found --webhook-listen, allowed: options"),
-        (("manager.extraArgs={--no-route53-controller-enabled}",), "manager.extraArgs: found --no-route53-controller"),
-        ((f"{SERVER}.extraArgs={{--http=:1}}",), f"{SERVER}.extraArgs: found --http, allowed: options that the chart"),
+        (("manager.extraArgs={--webhook-listen=:1}",), "manager.extraArgs: --webhook-listen is managed by the chart"),
+        (
+            ("manager.extraArgs={--no-route53-controller-enabled}",),
+            "manager.extraArgs: --no-route53-controller-enabled is managed by the chart",
+        ),
+        ((f"{SERVER}.extraArgs={{--http=:1}}",), f"{SERVER}.extraArgs: --http is managed by the chart"),
         (
             ("manager.extraEnv[0].name=POD_NAMESPACE", "manager.extraEnv[0].value=x"),
-            "manager.extraEnv: found POD_NAMESPACE, allowed: variables that the chart does not set itself",
+            "manager.extraEnv: POD_NAMESPACE is managed by the chart",
         ),
         (
             ("manager.extraVolumes[0].name=webhook-certificate",),
-            "manager.extraVolumes: found webhook-certificate, allow",
+            "manager.extraVolumes: webhook-certificate is reserved",
         ),
         (
             (f"{SERVER}.extraVolumeMounts[0].name=mine", f"{SERVER}.extraVolumeMounts[0].mountPath=/mine"),
-            f"{SERVER}.extraVolumeMounts: found mine, allowed: the name of one of extraVolumes",
+            f"{SERVER}.extraVolumeMounts: volume mine is not defined in extraVolumes",
         ),
     ],
     ids=lambda value: value if isinstance(value, str) else ",".join(value)[-50:],
@@ -240,7 +246,7 @@ def test_extra_args_cannot_repeat_flags_set_by_the_chart(component: str) -> None
         option = word.partition("=")[0]
         if option in ("--listen", "--tls-listen"):
             continue  # These flags are repeatable.
-        assert f"{component}.extraArgs: found {option}" in render_error(
+        assert f"{component}.extraArgs: {option} is managed by the chart" in render_error(
             *ALL_ENABLED, f"{component}.extraArgs={{{option}=x}}"
         )
 

@@ -126,7 +126,7 @@ def test_alerts_and_panels_use_existing_labels(scraped: Vector) -> None:
 def test_dashboard_panels_have_data(scraped: Vector) -> None:
     history = build_history(scraped)
     empty = {title for title, expression, _ in panels() if not evaluate(parse(expression), history, PASSED_S)}
-    assert empty <= {"Failed reconciles", "Repaired drift", "Listings, restarted and failed watches"}
+    assert empty <= {"Failed reconciles", "Repaired drift", "Informer lists, restarts and failures"}
 
 
 def firing(history: History) -> list[str]:

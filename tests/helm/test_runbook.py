@@ -23,4 +23,4 @@ def test_every_reason_belongs_to_a_condition() -> None:
 def test_every_failure_reason_has_an_action() -> None:
     for reason, conditions in conditions_by_reason().items():
         succeeds = all(condition.endswith("=True") for condition in conditions)
-        assert (load_entries()[reason][1] == "Nothing.") == succeeds, reason
+        assert (load_entries()[reason][1] == "None.") == succeeds, reason

@@ -89,4 +89,4 @@ def test_non_debian_system_warns_and_succeeds(tmp_path: Path) -> None:
         (tmp_path / name).symlink_to(program)
     done = run(tmp_path, ["knot", "nsd"], str(tmp_path))
     assert done.returncode == 0
-    assert "left out, as this is no Debian: knot nsd" in done.stderr
+    assert "install the equivalents of: knot nsd" in done.stderr

@@ -6,8 +6,8 @@
     labels:
       severity: critical
     annotations:
-      summary: No manager leads.
-      description: Claims are not carried out. What is served stays as it is. Look at the Lease dns-api-manager and at the managers' logs.
+      summary: No manager is the leader.
+      description: Check the dns-api-manager Lease and the manager logs. Existing records are still served, but changes are not applied.
   - alert: DnsApiNamespaceDeletionBlocked
     expr: max(aggregator_unavailable_apiservice{name=~".+[.]dns[.]appthrust[.]io"}) > 0 or absent(dns_api_leader_election_master_status)
     for: 5m
@@ -27,74 +27,76 @@
     labels:
       severity: warning
     annotations:
-      summary: More than one manager says that it leads.
-      description: Writes are guarded by resourceVersions, but work is done twice. Compare the machines' clocks.
+      summary: More than one manager reports being the leader.
+      description: Check the node clocks. Kubernetes writes are protected by resourceVersion checks, but work is duplicated.
   - alert: DnsApiReconcilesFail
     expr: sum by (controller) (rate(dns_api_reconcile_errors_total{kind!~"Conflict|AlreadyExists"}[10m])) > 0.1
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.controller }} fails again and again."
-      description: The log has the error of each key. What the API server could not take passes by itself; what it refuses does not.
+      summary: Controller {{ $labels.controller }} is repeatedly failing to reconcile.
+      description: Check the manager logs for the failing objects. Transient API errors clear on retry, but rejected requests need a fix.
   - alert: DnsApiUnexpectedErrors
     expr: sum by (controller) (increase(dns_api_reconcile_errors_total{kind="Unexpected"}[15m])) > 0
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.controller }} meets errors that nobody has thought of."
-      description: The log has them with their tracebacks. Everything else goes on; report them.
+      summary: Controller {{ $labels.controller }} raised unexpected exceptions.
+      description: Report a bug with the tracebacks from the manager logs. Other objects are still reconciled.
   - alert: DnsApiQueueGrows
     expr: min_over_time(dns_api_workqueue_depth[15m]) > 100
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.controller }} has not caught up for a quarter of an hour."
-      description: Changes take longer to be carried out than they come. Look at the time of a reconcile and at what the provider answers.
+      summary: Controller {{ $labels.controller }} has had a work queue backlog for 15 minutes.
+      description: Changes arrive faster than they are processed. Check reconcile latency and provider API responses.
   - alert: DnsApiProviderFails
     expr: sum by (provider) (rate(dns_api_provider_calls_total{code!="ok"}[10m])) > 0.5 * sum by (provider) (rate(dns_api_provider_calls_total[10m]))
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: Most requests to {{ $labels.provider }} fail.
-      description: The conditions of its Zones say how. Nothing is deleted for that reason.
+      summary: Most API requests to {{ $labels.provider }} are failing.
+      description: Check the conditions of the provider's Zones for the error. Failed requests do not cause records to be deleted.
   - alert: DnsApiDriftRepaired
     expr: sum by (provider) (increase(dns_api_drift_repairs_total[1h])) > 10
     labels:
       severity: info
     annotations:
-      summary: Somebody else keeps changing records at {{ $labels.provider }}.
-      description: They are put back each time. Find out who else writes there.
+      summary: Records at {{ $labels.provider }} are repeatedly being changed outside dns-api.
+      description: Identify and stop the other writer. dns-api reverts each change.
   - alert: DnsApiChangeHeld
     expr: max(dns_api_change_guard_held_zones) > 0
     for: 30m
     labels:
       severity: warning
     annotations:
-      summary: A large change waits for a person.
-      description: The Zone's condition names the step and what confirms it.
+      summary: The change guard is blocking a change until it is confirmed.
+      description: Review the change in the Zone's Programmed condition, then add the confirmation annotation from its message.
   - alert: DnsApiNotProgrammed
     expr: max by (kind, reason) (dns_api_unprogrammed_seconds) > 1800
     for: 5m
     labels:
       severity: warning
     annotations:
-      summary: "A {{ $labels.kind }} has not been programmed for half an hour: {{ $labels.reason }}."
-      description: "kubectl get zones,recordsets -A -o wide says which and why, and the runbook of the reason what to do; NotJudged has none: no
-        controller could look at the object, and the managers' log says why. What only the claim's author can mend may be routed there by its reason."
+      summary: A {{ $labels.kind }} has not been programmed for 30 minutes ({{ $labels.reason }}).
+      description: >-
+        Find the object with `kubectl get zones,recordsets -A -o wide` and follow the runbook for its reason. NotJudged means that
+        no controller has reported on it, so check the manager logs. You can use the reason label to route user errors to the
+        object's owner.
   - alert: DnsApiObjectsNotUnderstood
     expr: max by (resource) (dns_api_informer_undecodable_objects) > 0
     labels:
       severity: warning
     annotations:
-      summary: Some {{ $labels.resource }} cannot be read; their last good state counts.
-      description: The definitions are perhaps newer than the managers. The log names the objects.
+      summary: Some {{ $labels.resource }} cannot be decoded, so their last valid state is in use.
+      description: Find the objects in the manager logs. Check whether the CRDs are newer than the manager.
   - alert: DnsApiFollowingFails
     expr: sum by (resource) (rate(dns_api_informer_failures_total[10m])) > 0.1
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.resource }} cannot be followed."
-      description: The API server is away, or the ServiceAccount lacks a right. The log has the error.
+      summary: The manager cannot list or watch {{ $labels.resource }}.
+      description: Check the manager logs. The API server may be unavailable, or the ServiceAccount may lack an RBAC permission.

@@ -6,16 +6,16 @@
     labels:
       severity: critical
     annotations:
-      summary: No name server tells its metrics.
-      description: Nobody answers for the hosted zones, or nobody can be seen to do so.
+      summary: No name server is reporting metrics.
+      description: Hosted zones may be unavailable. Check the dns-api-server pods and the Prometheus scrape configuration.
   - alert: DnsApiNameServerStale
     expr: dns_api_server_snapshot_age_seconds > 300
     for: 5m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.pod }} has not heard of the API server for over five minutes."
-      description: It answers from its last snapshots. Changes do not get there until the API is back.
+      summary: "{{ $labels.pod }} has not synced with the API server for over five minutes."
+      description: Check connectivity to the API server. The name server serves cached snapshots and receives no changes until it reconnects.
   - alert: DnsApiNameServersDisagree
     expr: max(dns_api_server_zones) - min(dns_api_server_zones) > 0
     for: 10m
@@ -23,23 +23,23 @@
       severity: warning
     annotations:
       summary: Name servers serve different numbers of zones.
-      description: Look for a server that rejects a snapshot in the status of HostedZones.
+      description: Check the HostedZone status for a name server that rejected a snapshot.
   - alert: DnsApiServerFailures
     expr: sum by (pod) (rate(dns_api_server_queries_total{rcode="SERVFAIL"}[5m])) > 0.01 * sum by (pod) (rate(dns_api_server_queries_total[5m]))
     for: 10m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.pod }} answers more than one query in a hundred with SERVFAIL."
-      description: Zones that expired or that could not be pulled are answered so.
+      summary: "{{ $labels.pod }} is answering more than 1% of queries with SERVFAIL."
+      description: Check for secondary zones that have expired or failed to transfer.
   - alert: DnsApiQueriesShed
     expr: sum by (pod) (rate(dns_api_server_udp_shed_total[5m])) > 1
     for: 10m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.pod }} gives up queries because too many wait."
-      description: Add replicas, cores with udpSockets, or find out who asks so much.
+      summary: "{{ $labels.pod }} is overloaded and is dropping UDP queries."
+      description: Identify the source of the traffic, add replicas, or add CPU and raise providers.hosted.server.udpSockets.
   - alert: DnsApiRateLimiting
     expr: sum by (pod) (rate(dns_api_server_rate_limited_total[5m])) > 100
     for: 10m
@@ -54,29 +54,29 @@
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.pod }} refuses TCP connections."
-      description: Single clients hold as many connections as they may.
+      summary: "{{ $labels.pod }} is rejecting TCP connections."
+      description: Identify the clients that have reached the per-client connection limit.
   - alert: DnsApiTlsFailures
     expr: sum by (pod) (rate(dns_api_server_tls_errors_total[15m])) > 1
     for: 15m
     labels:
       severity: info
     annotations:
-      summary: "{{ $labels.pod }} sees many failures of TLS."
-      description: The certificate may have expired, or may not be for the name that clients ask for.
+      summary: "{{ $labels.pod }} has a high rate of TLS errors."
+      description: Check that the certificate has not expired and matches the server name that clients use.
   - alert: DnsApiSecondariesNotNotified
     expr: sum by (pod) (increase(dns_api_server_notices_failed_total[30m])) > 0
     for: 30m
     labels:
       severity: warning
     annotations:
-      summary: Secondaries do not answer notices of {{ $labels.pod }}.
-      description: They will see changes only when the zone's refresh time is over.
+      summary: Secondaries are not acknowledging NOTIFY messages from {{ $labels.pod }}.
+      description: Check that the secondaries are reachable. Without NOTIFY, they see changes only after the SOA refresh interval.
   - alert: DnsApiZonesWithheld
     expr: dns_api_server_zones_withheld > 0
     for: 15m
     labels:
       severity: critical
     annotations:
-      summary: "{{ $labels.pod }} has zones of primaries that are not there or expired."
-      description: Their primaries could not be asked for longer than the zones allow.
+      summary: "{{ $labels.pod }} has secondary zones that are expired or not yet transferred."
+      description: Check that the primaries are reachable and allow zone transfers.

@@ -94,7 +94,7 @@ spec:
           containerPort: {{ $manager.webhookPort }}
           protocol: TCP
         {{- end }}
-        # Caches are complete before admission is served, so this may take as long as the cluster is large.
+        # Webhooks start after the caches sync, which can be slow in a large cluster.
         startupProbe:
           httpGet:
             path: /readyz

@@ -19,7 +19,7 @@ spec:
   policyTypes: [Ingress, Egress]
   ingress:
   {{- if .Values.webhook.service.enabled }}
-  # Admission and conversions. The API server has no address that a policy could name.
+  # Webhooks and conversion APIs. A NetworkPolicy cannot portably select the API server as a peer.
   - ports:
     - port: {{ .Values.manager.webhookPort }}
       protocol: TCP
@@ -35,20 +35,20 @@ spec:
   {{- toYaml . | nindent 2 }}
   {{- end }}
   egress:
-  # The API server, and the APIs of providers.
+  # The Kubernetes and provider APIs.
   - ports:
     {{- range $port := uniq $webPorts }}
     - port: {{ $port }}
       protocol: TCP
     {{- end }}
-  # Names of APIs, and questions to the servers of foreign zones.
+  # Name resolution and DNS probes of external name servers.
   - ports:
     - port: 53
       protocol: UDP
     - port: 53
       protocol: TCP
   {{- if has "hosted" $enabled }}
-  # Questions to the name servers about what they serve.
+  # DNS probes of the built-in name servers.
   - ports:
     - port: {{ .Values.providers.hosted.server.port }}
       protocol: UDP
@@ -67,7 +67,7 @@ spec:
     {{- end }}
   {{- end }}
   {{- if has "route53" $enabled }}
-  # Credentials of AWS: of a node (IMDS), of a task (ECS), of a pod (EKS Pod Identity).
+  # AWS credential endpoints: IMDS, ECS and EKS Pod Identity.
   - ports:
     - port: 80
       protocol: TCP
@@ -78,7 +78,7 @@ spec:
     {{- end }}
   {{- end }}
   {{- with .Values.tracing.endpoint }}
-  # Spans.
+  # Trace export.
   - ports:
     - port: {{ include "dns-api.url-port" . }}
       protocol: TCP

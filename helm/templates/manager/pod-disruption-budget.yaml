@@ -8,7 +8,7 @@ metadata:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
-  # A pod that never gets ready must not keep a node from being drained.
+  # An unready pod must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:

@@ -63,7 +63,7 @@ subjects:
   name: dns-api-manager
 {{- if include "dns-api.converting" . | fromJsonArray }}
 ---
-# By what the API server is recognised when it passes a question on; the role is the cluster's own.
+# This built-in Role lets the manager read the CA that authenticates aggregated API requests.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:

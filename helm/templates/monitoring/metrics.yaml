@@ -2,7 +2,7 @@
 {{- if .Values.providers.hosted.enabled }}{{ $components = append $components "server" }}{{ end }}
 {{- range $component := $components }}
 ---
-# Apart from the Services for questions, which more may reach than metrics are for. Pods that are not ready are looked at too.
+# A separate Service keeps metrics off externally exposed Services. It includes unready pods.
 apiVersion: v1
 kind: Service
 metadata:

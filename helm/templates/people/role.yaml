@@ -1,5 +1,5 @@
 {{- if .Values.people.aggregateClusterRoles }}
-# What the cluster's own roles get. Classes, identities and waivers are for those who have been given them by name.
+# Aggregated into the built-in roles. Writing ZoneClasses, identities and waivers needs an explicit grant.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -38,7 +38,7 @@ rules:
   resources: [endpointrecordsets]
   verbs: [create, update, patch, delete, deletecollection]
 ---
-# A Zone says what other namespaces may have in it.
+# Only admins write Zones, because a Zone grants access to other namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -52,7 +52,7 @@ spec:
   selector:
     matchLabels:
       {{- include "dns-api.selector" "server" | nindent 6 }}
-  # A new server is ready when it has all zones; only then an old one goes.
+  # A new server becomes ready only after loading all zones.
   strategy:
     {{- include "dns-api.strategy" $onNode | nindent 4 }}
   template:
@@ -125,7 +125,7 @@ spec:
         - name: http
           containerPort: {{ $server.httpPort }}
           protocol: TCP
-        # Health is told once the zones are loaded, so this may take as long as they are large.
+        # The health endpoint starts after the zones load, which can be slow for large zones.
         startupProbe:
           httpGet:
             path: /healthz

@@ -39,7 +39,7 @@ spec:
     - port: {{ $port }}
       protocol: TCP
     {{- end }}
-  # Names, and notices of changes to secondaries.
+  # Name resolution and NOTIFY messages to secondaries.
   - ports:
     - port: 53
       protocol: UDP

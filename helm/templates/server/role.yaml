@@ -1,7 +1,7 @@
 {{- if .Values.providers.hosted.enabled }}
 {{- $namespace := .Values.providers.hosted.server.watchNamespace }}
 {{- $kind := ternary "Role" "ClusterRole" (ne $namespace "") }}
-# All that a name server may do: read snapshots, and say which of them it serves.
+# Name servers only read HostedZones and report their status.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}
 metadata:

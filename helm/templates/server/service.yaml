@@ -1,7 +1,7 @@
 {{- if .Values.providers.hosted.enabled }}
 {{- $service := .Values.providers.hosted.server.service }}
 {{- $outside := has $service.type (list "LoadBalancer" "NodePort") }}
-# The manager takes the ready endpoints of this Service for the live name servers.
+# The manager discovers name servers from this Service's ready endpoints.
 apiVersion: v1
 kind: Service
 metadata:

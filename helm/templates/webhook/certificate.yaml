@@ -1,6 +1,6 @@
 {{- if and .Values.webhook.service.enabled .Values.webhook.certManager.enabled }}
 {{- $host := printf "dns-api-webhook-service.%s.svc" .Release.Namespace }}
-# A root that stays, and below it a serving certificate that is renewed without anybody noticing.
+# A long-lived CA lets the serving certificate rotate without changing the CA bundle.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:

@@ -1,6 +1,6 @@
 {{- if .Values.webhook.service.enabled }}
 {{- $enabled := include "dns-api.enabled" . | fromJsonArray }}
-{{- /* What this release creates itself, when nobody answers yet, and writes again unchanged, when perhaps nobody does any more. */}}
+{{- /* Exempt creation of the chart's own objects and no-op updates, because no manager may be running during an install or upgrade. */}}
 {{- $own := dict "providers" list "endpointprovidercapabilities" list }}
 {{- range $name := $enabled }}
 {{- $manifest := $.Files.Get (printf "files/%s/provider.yaml" $name) | fromYaml }}
