@@ -6,7 +6,7 @@ SHELL := /bin/bash
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-# Use one job per core, up to four, to leave CPU for the processes that tests start.
+# Use at most four workers, to leave CPU for the processes that tests start.
 PYTEST := $(BIN)/python -m pytest -q -n auto --maxprocesses=4 --dist worksteal
 CRATES := server/native bench/generator
 UV := $(BIN)/uv
@@ -24,7 +24,7 @@ SYSTEM := $(VENV)/.system
 API ?= 127.0.0.1:6443
 DNS ?= 127.0.0.1:5353
 DATA ?= .dns-api
-# Precompile bytecode, because the tests start hundreds of processes.
+# Cache bytecode, because the tests start hundreds of processes.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean

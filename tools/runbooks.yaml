@@ -222,7 +222,7 @@ UnsupportedProvider:
   meaning: The Provider cannot verify withdrawals.
   action: Verify the withdrawal manually, then create a RecordWithdrawalWaiver.
 Verified:
-  meaning: The withdrawal was verified, so the address can be released.
+  meaning: DNS probes confirmed that the zone's name servers no longer return the address.
   action: None.
 WaiverMismatch:
   meaning: The waiver recorded in the ZoneUnit no longer matches the RecordWithdrawal.

@@ -203,7 +203,7 @@ def test_custom_certificate_does_not_need_cert_manager() -> None:
 
 
 @pytest.mark.parametrize(
-    ("settings", "told"),
+    ("settings", "message"),
     [
         ((*only_providers("hosted"), *OWN_CERTIFICATE), "providers.hosted.enabled: requires webhook.service.enabled"),
         ((*only_providers("external"), *NO_WEBHOOK), "providers.external.enabled: requires webhook.service.enabled"),

@@ -157,7 +157,7 @@ def test_rendered_objects_are_consistent(row: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("settings", "told"),
+    ("settings", "message"),
     [
         (("manager.httpPort=80",), "at '/manager/httpPort': minimum: got 80, want 1,024"),
         (("manager.webhookPort=443",), "at '/manager/webhookPort': minimum: got 443, want 1,024"),

@@ -72,7 +72,7 @@ class Harness:
             return None
 
     async def names(self, ref: ResourceRef) -> list[str]:
-        """The names of all objects of a resource, in order."""
+        """Return the names of all objects of a resource, in order."""
         found = await self._list(ref, self.namespace)
         return sorted(each["metadata"]["name"] for each in found.items)
 

@@ -40,7 +40,7 @@ class RealZone:
         return None if rdataset is None else _rrset(name, rdataset)
 
     def cut(self, name: dns.name.Name, rdtype: dns.rdatatype.RdataType) -> dns.name.Name | None:
-        """The topmost zone cut at or above a name; DS belongs to the parent's side (RFC 4035 section 3.1.4.1)."""
+        """Return the topmost zone cut at or above a name; DS belongs to the parent's side (RFC 4035 section 3.1.4.1)."""
         found = None
         for each in (name, *_ancestors(name, self.origin)):
             at_the_cut = each == name and rdtype == DS

@@ -53,7 +53,7 @@ class ServerProcess:
         return process.wait(END_S)
 
     def readiness(self) -> tuple[int, dict[str, Any]]:
-        """The status and body of /readyz."""
+        """Return the status and body of /readyz."""
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self._http_port}/readyz", timeout=HTTP_S) as reply:
                 return int(reply.status), json.load(reply)

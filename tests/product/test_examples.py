@@ -31,7 +31,7 @@ def folder(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def example_product(folder: Path, tmp_path: Path) -> Iterator[Product]:
-    """The product as `make run` starts it."""
+    """Start the product as `make run` does."""
     if binary_dir() is not None:
         pytest.skip("only `dns-api up` loads a manifest directory")
     with run_product(tmp_path, "-f", str(folder)) as product:

@@ -165,6 +165,6 @@ def _edited(each: Claim) -> Claim:
 
 
 def _memory_mb(product: Product) -> int:
-    """The resident memory of the product's process."""
+    """Return the resident memory of the product's process."""
     lines: Iterator[str] = iter(Path(f"/proc/{product.pid}/status").read_text(encoding="ascii").splitlines())
     return int(next(line for line in lines if line.startswith("VmRSS:")).split()[1]) // 1024
