@@ -182,7 +182,7 @@ TAMPERED_PAGES = {
     "short gzip": (b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"[]")[:12]).encode(), "truncated gzip"),
     "truncated stream": (
         b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"[]" * 50)[:-9]).encode(),
-        "page: gzip trailer",
+        "page: truncated gzip",
     ),
     "invalid deflate": (
         b"dnsweaver-page=v1:" + golden.b64(golden.gzip(b"")[:10] + b"\xff" * 20).encode(),
