@@ -31,7 +31,7 @@ def test_no_import_cycles() -> None:
         pytest.fail(" -> ".join(cycle.args[1]))
 
 
-@pytest.mark.parametrize(("library", "homes"), ALLOWED_IMPORTERS.items())
+@pytest.mark.parametrize(("library", "allowed"), ALLOWED_IMPORTERS.items())
 def test_library_is_imported_only_by_allowed_modules(library: str, allowed: tuple[str, ...]) -> None:
     violations = [
         f"{source.path}:{each.line} imports {each.module}"
