@@ -156,7 +156,7 @@ class RealApi:
         self._state = secrets.token_hex(8)
         self._test_loop.call_soon(self._admit, self._state)
 
-    def register_answered(
+    def register_virtual_resource(
         self, group: str, version: str, plural: str, kind: str, schema: Mapping[str, Any], handler: CreateHandler
     ) -> None:
         """Register an aggregated API that passes create requests to `handler`."""

@@ -44,12 +44,13 @@ class WebhookCluster:
     async def admit(self) -> None:
         await asyncio.to_thread(self._installation.enable_admission)
 
-    async def start_manager(self, name: str) -> None:
-        """Start a manager and add it to the webhook Service."""
+    async def start_manager(self, name: str, *, publish: bool = True) -> None:
+        """Start a manager and, if `publish` is set, add it to the webhook Service."""
         (self._ports[name],) = free_ports(1)
         words = await asyncio.to_thread(self._installation.manager_args, name, self._ports[name])
         self.cluster.start_manager(name, words=words)
-        await self._publish_endpoints()
+        if publish:
+            await self.publish_endpoints()
 
     async def kill_manager(self, name: str) -> None:
         """Kill a manager, leaving its stale endpoint in the webhook Service."""
@@ -58,9 +59,9 @@ class WebhookCluster:
     async def remove_endpoint(self, name: str) -> None:
         """Remove a manager from the webhook Service, as the EndpointSlice controller would."""
         del self._ports[name]
-        await self._publish_endpoints()
+        await self.publish_endpoints()
 
-    async def _publish_endpoints(self) -> None:
+    async def publish_endpoints(self) -> None:
         await asyncio.to_thread(self._installation.publish_webhook_endpoints)
         if self._ports:
             await asyncio.to_thread(self._installation.publish_webhook_endpoints, *self._ports.values())
@@ -93,9 +94,8 @@ async def harness(webhooks: WebhookCluster, client: Client) -> Harness:
     return harness
 
 
-async def apply_with_retry(harness: Harness, each: Claim) -> int:
-    """Retry an apply until it succeeds, and return the number of failed webhook calls."""
-    failures = 0
+async def apply_with_retry(harness: Harness, each: Claim) -> None:
+    """Retry an apply until it succeeds."""
     async with asyncio.timeout(LIMIT_S):
         while True:
             try:
@@ -103,10 +103,9 @@ async def apply_with_retry(harness: Harness, each: Claim) -> int:
             except KubeError as error:
                 if "failed calling webhook" not in error.message:
                     raise
-                failures += 1
                 await asyncio.sleep(RETRY_S)
             else:
-                return failures
+                return
 
 
 def batch(first: int, count: int) -> list[Claim]:
@@ -116,19 +115,23 @@ def batch(first: int, count: int) -> list[Claim]:
 async def test_killed_leader_is_replaced_while_its_webhook_endpoint_is_stale(
     webhooks: WebhookCluster, client: Client, harness: Harness
 ) -> None:
-    await webhooks.start_manager("second")
+    # kube-apiserver reuses webhook connections, so with two endpoints it might never call the leader.
+    await webhooks.start_manager("second", publish=False)
     async with watch_publications(client, harness.namespace) as published:
         for each in batch(0, COUNT // 2):
             await apply_with_retry(harness, each)
-        killing = asyncio.create_task(webhooks.kill_manager("first"))
-        failures = sum([await apply_with_retry(harness, each) for each in batch(COUNT // 2, COUNT // 2)])
-        await killing
+        await webhooks.kill_manager("first")
+        remaining = batch(COUNT // 2, COUNT // 2)
+        with pytest.raises(KubeError, match="failed calling webhook"):
+            await harness.apply(remaining[0].manifest())
+        await webhooks.publish_endpoints()
+        for each in remaining:
+            await apply_with_retry(harness, each)
         await webhooks.remove_endpoint("first")
         every = batch(0, COUNT)
         await harness.until_all_programmed(RECORD_SETS, [each.name for each in every], LIMIT_S)
         harness.assert_answered(every)
         published.assert_each_once()
-    assert failures > 0, "the API server never called the killed manager"
     assert await wait_for_leader(client) == "second"
 
 
