@@ -110,6 +110,10 @@ test-pure: setup ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"
 	@DNS_API_PURE_PYTHON=1 $(PYTEST) tests/server $(PLANE_INDEPENDENT:%=--ignore=tests/server/%.py)
 
+.PHONY: docs
+docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
+	@$(BIN)/python -m mkdocs build --strict
+
 .PHONY: test-images test-py313
 test-images: tools ## Build both images with buildah and run their entry points (needs root)
 	@tools/test-images $(BIN)/python

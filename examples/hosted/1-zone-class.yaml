@@ -1,4 +1,4 @@
-# A ZoneClass says how zones are provided. This one hands them to our own authoritative name servers.
+# A ZoneClass selects and configures a provider. This one uses the built-in name server.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: ZoneClass
 metadata:
@@ -9,14 +9,14 @@ spec:
     version: v1alpha1
   controllerName: hosted.dns.appthrust.io/controller
   parameters:
-    # The apex NS set of every zone of this class. A server whose name lies inside a zone needs its addresses there.
+    # The apex NS records of each zone. A server whose name is inside the zone needs addresses.
     nameServers:
     - name: ns1.example.com
       addresses:
       - 192.0.2.53
       - "2001:db8::53"
     - name: ns2.example.net
-    # The SOA record. The serial is kept by the controller and moves with each change.
+    # SOA fields. dns-api manages the serial.
     soa:
       mname: ns1.example.com
       rname: hostmaster.example.com # hostmaster@example.com
@@ -24,5 +24,5 @@ spec:
       retry: 900
       expire: 1209600
       ttl: 3600
-    # How long resolvers may remember that a name does not exist, in seconds.
+    # How long resolvers cache negative answers, in seconds.
     negativeTTL: 60

@@ -1,5 +1,5 @@
-# A Zone claims a domain. Who may add records from other namespaces would be said in spec.allowedRecordSets; RecordSets of the
-# same namespace need no permission.
+# A Zone declares a domain. RecordSets in the same namespace can use it.
+# To allow other namespaces, set spec.allowedRecordSets.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: Zone
 metadata:
@@ -10,7 +10,7 @@ spec:
   domainName: example.com
   zoneClassRef:
     name: example
-  # The same as in the class, so that objects may be applied in any order.
+  # Must match the provider of the ZoneClass.
   provider:
     name: hosted.dns.appthrust.io
     version: v1alpha1

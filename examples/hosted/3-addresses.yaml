@@ -1,4 +1,4 @@
-# The apex of the zone is @.
+# The name "@" is the zone apex, example.com.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
@@ -51,7 +51,7 @@ spec:
     addresses:
     - 192.0.2.20
 ---
-# A wildcard answers for every name below app that does not exist itself: blue.app, a.b.app, but not app (RFC 4592).
+# This wildcard matches blue.app and a.b.app, but not app itself (RFC 4592).
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:

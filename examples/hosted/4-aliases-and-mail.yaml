@@ -1,4 +1,4 @@
-# An alias; the target is absolute and has no trailing dot. A query for www A is answered with the alias and its addresses.
+# A CNAME target is fully qualified and has no trailing dot.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
@@ -15,7 +15,7 @@ spec:
   cname:
     target: example.com
 ---
-# Owners of CNAME and TXT records, and targets, may have labels that begin with an underscore.
+# CNAME and TXT names, and CNAME targets, can have labels that start with an underscore.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
@@ -52,7 +52,7 @@ spec:
     - preference: 20
       exchange: mx2.example.net
 ---
-# This name takes no mail at all (Null MX, RFC 7505).
+# A null MX record declares that this name accepts no mail (RFC 7505).
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
@@ -71,7 +71,7 @@ spec:
     - preference: 0
       exchange: "."
 ---
-# Texts are written without quotes and as long as they are; the name server splits them into strings of 255 octets.
+# Do not add zone-file quotes to TXT values. dns-api splits long values into 255-octet strings.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:

@@ -1,4 +1,4 @@
-# Which certification authorities may issue for the domain (RFC 8659).
+# CAA records list the certificate authorities that may issue for the domain (RFC 8659).
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
@@ -24,7 +24,7 @@ spec:
       tag: iodef
       value: mailto:security@example.com
 ---
-# A child zone that others serve: queries for lab.example.com and everything below are referred to its servers.
+# Delegates lab.example.com to other name servers.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
@@ -43,7 +43,7 @@ spec:
     - ns1.lab.example.com
     - ns.example.org
 ---
-# The address of a server inside the child zone travels with the referral (glue), since it could not be found otherwise.
+# Glue: the address of a name server inside the delegated zone.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:

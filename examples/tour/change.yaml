@@ -1,4 +1,4 @@
-# What `dns-api plan` is asked about in the README: one change and one new name.
+# Input for `dns-api plan` in the tutorial: one updated and one new RecordSet.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:

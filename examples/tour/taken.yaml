@@ -1,4 +1,4 @@
-# www.example.com has an owner already.
+# Conflicts with the www RecordSet in examples/hosted.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:

@@ -1,4 +1,4 @@
-# Four mistakes, refused at once.
+# Deliberately invalid. The API server reports all four errors in one response.
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:

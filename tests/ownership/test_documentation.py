@@ -15,7 +15,8 @@ from ownership.errors import FormatError
 from tests.cli.command import Cli
 from tests.ownership import golden
 
-PAGE = (Path(__file__).parents[2] / "docs/reference/ownership-format.md").read_text(encoding="utf-8")
+DOCS = Path(__file__).parents[2] / "docs"
+PAGE = "".join((DOCS / name).read_text("utf-8") for name in ("guides/ownership.md", "reference/ownership-format.md"))
 
 
 def blocks(kind: str) -> list[str]:

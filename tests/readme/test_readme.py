@@ -1,4 +1,4 @@
-"""The README tells the truth: its commands are run, and what they print is what it shows."""
+"""Run the examples in the README and the documentation against `dns-api up`."""
 
 from __future__ import annotations
 
@@ -13,117 +13,95 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-README = (ROOT / "README.md").read_text(encoding="utf-8")
-DOCUMENTS = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "examples/README.md", *(ROOT / "docs").rglob("*.md")]
-BIN = Path(sys.executable).parent
-COMMAND_LIMIT_S = 60
-
-# What differs from run to run: ages, and the width of the column that holds them.
-AGE = re.compile(r"\b\d+[smh](\d+[sm])?$")
+TIMEOUT_S = 60
+# Object ages and change guard hashes differ between runs.
+VOLATILE = re.compile(r"\b\d+[smh](\d+[sm])?$|\b[0-9a-f]{16}\b")
 
 
 @dataclass(frozen=True, slots=True)
-class Running:
-    """`dns-api up` with the example zone, and everything it printed until it was ready."""
+class Session:
+    """A running `dns-api up` with the example zone."""
 
-    kubeconfig: Path
+    data_dir: Path
     dns_port: str
-    printed: str
+    banner: str
 
-
-@pytest.fixture(scope="module")
-def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Running]:
-    data_dir = tmp_path_factory.mktemp("readme") / "data"
-    command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(data_dir)]
-    command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "-f", "examples/hosted"]
-    process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
-    assert process.stdout is not None
-    try:
-        lines = []
-        for line in process.stdout:
-            lines.append(line)
-            if line.startswith("Stop with"):
-                break
-        printed = "".join(lines)
-        port = re.search(r"DNS +127\.0\.0\.1:(\d+)", printed)
-        assert port is not None, printed
-        yield Running(data_dir / "kubeconfig", port[1], printed)
-    finally:
-        process.terminate()
-        process.wait(COMMAND_LIMIT_S)
-        process.stdout.close()
-
-
-def blocks(kind: str) -> list[str]:
-    return re.findall(rf"```{kind}\n(.*?)```", README, flags=re.DOTALL)
-
-
-def steps() -> Iterator[tuple[str, str]]:
-    """Yield (command, what the README shows of its output)."""
-    for block in blocks("console"):
-        for step in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
-            command, _, output = step.partition("\n")
-            yield command, output
-
-
-def settled(text: str) -> list[str]:
-    return [AGE.sub("AGE", line.rstrip()) for line in text.splitlines()]
-
-
-def test_the_start_prints_what_the_readme_shows(running: Running) -> None:
-    (shown,) = blocks("text")
-    printed = running.printed.replace(str(running.kubeconfig.parent), ".dns-api")
-    printed = re.sub(r"(API +https://127\.0\.0\.1):\d+", r"\1:6443", printed)
-    printed = printed.replace(f"127.0.0.1:{running.dns_port}", "127.0.0.1:5353")
-    printed = printed.replace(f"-p {running.dns_port} ", "-p 5353 ")
-    assert printed == shown
-
-
-def test_the_tour_goes_as_the_readme_shows(running: Running, tmp_path: Path) -> None:
-    path = f"{BIN}{os.pathsep}{os.environ['PATH']}"
-    environ = {**os.environ, "KUBECONFIG": str(running.kubeconfig), "PATH": path}
-    walked = 0
-    for command, shown in steps():
-        if command.startswith("export "):
-            continue
-        here = command.replace("-p 5353", f"-p {running.dns_port}").replace("/tmp/", f"{tmp_path}/")
-        done = subprocess.run(
-            ["bash", "-c", f"{here} 2>&1"],
+    def run(self, command: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        """Run a documented shell command with this session's port and temporary directory."""
+        command = command.replace("-p 5353", f"-p {self.dns_port}").replace("/tmp/", f"{self.data_dir.parent}/")
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        return subprocess.run(
+            ["bash", "-c", command],
             cwd=ROOT,
-            env=environ,
-            capture_output=True,
+            env={**os.environ, "KUBECONFIG": str(self.data_dir / "kubeconfig"), "PATH": path},
+            input=stdin,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
             text=True,
-            timeout=COMMAND_LIMIT_S,
+            timeout=TIMEOUT_S,
             check=False,
         )
-        assert settled(done.stdout) == settled(shown), f"$ {command}"
-        walked += 1
-    assert walked >= 10
 
 
-def test_the_commands_of_the_readme_are_targets_of_the_makefile() -> None:
-    makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
-    named = set(re.findall(r"\bmake ([a-z-]+)", README))
-    assert {"run", "test"} <= named
-    for target in named:
-        assert re.search(rf"^{target}:", makefile, flags=re.MULTILINE), target
+@pytest.fixture
+def session(tmp_path: Path) -> Iterator[Session]:
+    data_dir = tmp_path / "data"
+    command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(data_dir)]
+    command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "-f", "examples/hosted"]
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout is not None
+            banner = ""
+            for line in process.stdout:
+                banner += line
+                if "Ctrl" in line:
+                    break
+            port = re.search(r"DNS +127\.0\.0\.1:(\d+)", banner)
+            assert port is not None, banner
+            banner = banner.replace(str(data_dir), ".dns-api").replace(port[1], "5353")
+            yield Session(data_dir, port[1], re.sub(r"(https://127\.0\.0\.1):\d+", r"\1:6443", banner))
+        finally:
+            process.terminate()
 
 
-def anchors(document: Path) -> set[str]:
-    """Return what links may name of a page, as GitHub calls its headings."""
-    headings = re.findall(r"^#+ (.+)$", document.read_text(encoding="utf-8"), flags=re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+def code_blocks(page: str | Path, language: str) -> list[str]:
+    return re.findall(rf"```{language}\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
-def test_the_links_of_the_documents_lead_somewhere() -> None:
-    for document in DOCUMENTS:
-        for path, anchor in re.findall(r"\]\(([^)#:]*)#?([^):]*)\)", document.read_text(encoding="utf-8")):
-            there = document.parent / path if path else document
-            assert there.exists(), f"{document}: {path}"
-            assert not anchor or anchor in anchors(there), f"{document}: {path}#{anchor}"
+def normalize(output: str) -> list[str]:
+    return [VOLATILE.sub("*", line.rstrip()) for line in output.splitlines()]
 
 
-def test_the_index_names_every_page() -> None:
-    index = (ROOT / "docs/README.md").read_text(encoding="utf-8")
-    for page in (ROOT / "docs").glob("*.md"):
-        assert page.name in index, page
+def assert_console_output(session: Session, page: str) -> None:
+    steps = re.split(r"^\$ ", "".join(code_blocks(page, "console")), flags=re.MULTILINE)[1:]
+    assert steps
+    for step in steps:
+        command, _, expected = step.partition("\n")
+        assert normalize(session.run(command).stdout) == normalize(expected), command
+
+
+def test_readme_matches_real_output(session: Session) -> None:
+    assert code_blocks("README.md", "text") == [session.banner]
+    assert_console_output(session, "README.md")
+
+
+def test_tutorial_matches_real_output(session: Session) -> None:
+    assert_console_output(session, "docs/getting-started.md")
+
+
+@pytest.mark.slow
+def test_documented_manifests_pass_admission(session: Session) -> None:
+    manifests = [
+        block
+        for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
+        for block in code_blocks(page, "yaml")
+        if block.startswith("apiVersion:") and "kind: Kustomization" not in block
+    ]
+    # The guide's Zone has the same name as the running example.
+    stdin = "---\n".join(manifests).replace("metadata: {name: example.com}", "metadata: {name: other}")
+    result = session.run(
+        "kubectl create namespace team && kubectl apply --server-side -f crds/providers"
+        " && kubectl create --dry-run=server -f -",
+        stdin,
+    )
+    assert result.returncode == 0, result.stdout

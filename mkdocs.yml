@@ -1,0 +1,74 @@
+site_name: dns-api
+site_description: Manage DNS zones and records as Kubernetes resources.
+site_dir: build/site
+strict: true
+use_directory_urls: false # The site also works when opened from disk.
+hooks: [tools/docs_reference.py]
+watch: [cli, crds, helm/values.yaml]
+validation:
+  omitted_files: warn
+  unrecognized_links: warn
+  anchors: warn
+not_in_nav: /adr/0*.md
+
+theme:
+  name: material
+  font: false
+  features: [content.code.copy, navigation.footer, navigation.tabs, navigation.sections]
+  palette:
+  - {media: "(prefers-color-scheme: light)", scheme: default}
+  - {media: "(prefers-color-scheme: dark)", scheme: slate}
+extra_css: [style.css]
+markdown_extensions:
+- pymdownx.highlight
+- pymdownx.superfences
+- toc: {permalink: true}
+
+nav:
+- Overview: README.md
+- Getting started: getting-started.md
+- Concepts:
+  - concepts/resources.md
+  - concepts/multi-tenancy.md
+  - concepts/fault-tolerance.md
+  - architecture.md
+  - security.md
+  - concepts/comparison.md
+- How-to guides:
+  - Install:
+    - guides/kubernetes.md
+    - guides/standalone.md
+    - guides/name-server.md
+  - Providers:
+    - guides/hosted.md
+    - guides/route53.md
+    - guides/cloudflare.md
+    - guides/external.md
+  - Records:
+    - guides/endpoints.md
+    - guides/change-guard.md
+    - guides/ownership.md
+    - guides/withdrawals.md
+    - guides/migrate-from-external-dns.md
+  - Operate:
+    - guides/monitoring.md
+    - guides/backup-and-upgrade.md
+    - guides/troubleshooting.md
+    - runbooks.md
+- Reference:
+  - reference/api.md
+  - reference/providers.md
+  - reference/cli.md
+  - reference/chart.md
+  - reference/conditions.md
+  - reference/metrics.md
+  - reference/limits.md
+  - reference/ownership-format.md
+  - reference/glossary.md
+  - benchmarks.md
+- Development:
+  - development/writing-a-provider.md
+  - development/real-kubernetes.md
+  - development/compiled-zone.md
+  - development/performance-notes.md
+  - Design decisions: adr/README.md
