@@ -35,7 +35,7 @@ def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 
 def _manifests(directory: str) -> list[Any]:
-    return [yaml.safe_load(path.read_bytes()) for path in sorted((ROOT / directory).glob("*.yaml"))]
+    return [yaml.load(path.read_bytes(), yaml.CSafeLoader) for path in sorted((ROOT / directory).glob("*.yaml"))]
 
 
 def _field_rows(schema: dict[str, Any], prefix: str) -> Iterator[Sequence[str]]:

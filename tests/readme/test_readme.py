@@ -100,7 +100,7 @@ def test_documented_manifests_pass_admission(session: Session) -> None:
     # The guide's Zone has the same name as the running example.
     stdin = "---\n".join(manifests).replace("metadata: {name: example.com}", "metadata: {name: other}")
     result = session.run(
-        "kubectl create namespace team && kubectl apply --server-side -f crds/providers"
+        "kubectl create namespace team && kubectl apply --server-side --force-conflicts -f crds/providers"
         " && kubectl create --dry-run=server -f -",
         stdin,
     )

@@ -50,7 +50,7 @@ def test_source_paths_exist() -> None:
 
 def test_make_targets_exist() -> None:
     rules = re.findall(r"^([a-z][\w -]*):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
-    assert {match[1] for _, match in find_all(r"(?:`|^    )make ([a-z][\w-]*)")} <= set(" ".join(rules).split())
+    assert {match[1] for _, match in find_all(r"(?:`|^    )make ([a-z0-9-]+)[`\s]")} <= set(" ".join(rules).split())
 
 
 def test_cli_flags_exist() -> None:
