@@ -27,7 +27,9 @@ _CONSTRAINTS: Final = {
 
 def _escape(text: str) -> str:
     """Join lines, and escape Markdown and HTML syntax outside code spans."""
-    return re.sub(r"(`[^`]*`)|[<|*\[\\]", lambda match: match[1] or f"&#{ord(match[0])};", " ".join(text.split()))
+    return re.sub(
+        r"(`[^`]*`)|[<|*\\]|\[(?!\])", lambda match: match[1] or f"&#{ord(match[0])};", " ".join(text.split())
+    )
 
 
 def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
