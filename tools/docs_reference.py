@@ -111,7 +111,9 @@ def _value_rows(node: yaml.Node, values: dict[str, Any], lines: list[str], prefi
 
 def _chart_blocks() -> Iterator[str]:
     text = (ROOT / "helm/values.yaml").read_text(encoding="utf-8")
-    rows = _value_rows(yaml.compose(text), yaml.safe_load(text), text.splitlines(), "")
+    root = yaml.compose(text)
+    assert root is not None
+    rows = _value_rows(root, yaml.safe_load(text), text.splitlines(), "")
     yield _table(("Value", "Default", "Description"), rows)
 
 
