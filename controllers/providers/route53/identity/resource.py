@@ -93,7 +93,7 @@ class IdentitySpec(Model):
         str,
         Field(
             alias="accountID",
-            description="12-digit ID of the AWS account that the credentials must belong to after all roles are assumed.",
+            description="The 12-digit ID of the AWS account that the credentials must belong to after all roles are assumed.",
         ),
     ] = ""
     region: Annotated[str, Field(description="AWS region for the SDK and STS calls, such as eu-central-1.")] = ""
