@@ -164,7 +164,7 @@ spec:
                     a:
                       type: object
                       description: Record data for type A.
-                      required: &id001
+                      required: &id003
                       - addresses
                       properties:
                         addresses:
@@ -177,7 +177,7 @@ spec:
                     aaaa:
                       type: object
                       description: Record data for type AAAA.
-                      required: &id002
+                      required: &id004
                       - addresses
                       properties:
                         addresses:
@@ -190,7 +190,7 @@ spec:
                     txt:
                       type: object
                       description: Record data for type TXT.
-                      required: &id003
+                      required: &id005
                       - values
                       properties:
                         values:
@@ -204,7 +204,7 @@ spec:
                     cname:
                       type: object
                       description: Record data for type CNAME.
-                      required: &id004
+                      required: &id006
                       - target
                       properties:
                         target:
@@ -213,7 +213,7 @@ spec:
                     mx:
                       type: object
                       description: Record data for type MX.
-                      required: &id005
+                      required: &id007
                       - records
                       properties:
                         records:
@@ -224,7 +224,7 @@ spec:
                           items:
                             type: object
                             description: One mail exchange (RFC 1035 section 3.3.9).
-                            required: &id006
+                            required: &id008
                             - preference
                             - exchange
                             properties:
@@ -240,7 +240,7 @@ spec:
                     caa:
                       type: object
                       description: Record data for type CAA.
-                      required: &id007
+                      required: &id009
                       - records
                       properties:
                         records:
@@ -251,7 +251,7 @@ spec:
                           items:
                             type: object
                             description: A Certification Authority Authorization record (RFC 8659).
-                            required: &id008
+                            required: &id010
                             - flags
                             - tag
                             - value
@@ -270,7 +270,7 @@ spec:
                     ns:
                       type: object
                       description: Record data for type NS, which delegates a child zone.
-                      required: &id009
+                      required: &id011
                       - nameServers
                       properties:
                         nameServers:
@@ -280,20 +280,284 @@ spec:
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
+                    srv:
+                      type: object
+                      description: Record data for type SRV.
+                      required: &id012
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A service location (RFC 2782).
+                            required: &id013
+                            - priority
+                            - weight
+                            - port
+                            - target
+                            properties:
+                              priority:
+                                type: integer
+                                description: Lower values are tried first.
+                                minimum: 0
+                                maximum: 65535
+                              weight:
+                                type: integer
+                                description: Share of traffic among records of equal priority.
+                                minimum: 0
+                                maximum: 65535
+                              port:
+                                type: integer
+                                description: Port of the service.
+                                minimum: 0
+                                maximum: 65535
+                              target:
+                                type: string
+                                description: Host name without a trailing dot, or "." if the service is unavailable.
+                    ptr:
+                      type: object
+                      description: Record data for type PTR.
+                      required: &id014
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A pointer to another name (RFC 1035 section 3.3.12).
+                            required: &id015
+                            - target
+                            properties:
+                              target:
+                                type: string
+                                description: Absolute, lowercase name without a trailing dot.
+                    https:
+                      type: object
+                      description: Record data for type HTTPS.
+                      required: &id001
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A service binding (RFC 9460).
+                            required: &id002
+                            - priority
+                            - target
+                            properties:
+                              priority:
+                                type: integer
+                                description: Lower values are tried first. 0 makes the record an alias.
+                                minimum: 0
+                                maximum: 65535
+                              target:
+                                type: string
+                                description: Host name without a trailing dot, or "." for the name of the record.
+                              params:
+                                type: string
+                                description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+                    svcb:
+                      type: object
+                      description: Record data for type SVCB.
+                      required: *id001
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A service binding (RFC 9460).
+                            required: *id002
+                            properties:
+                              priority:
+                                type: integer
+                                description: Lower values are tried first. 0 makes the record an alias.
+                                minimum: 0
+                                maximum: 65535
+                              target:
+                                type: string
+                                description: Host name without a trailing dot, or "." for the name of the record.
+                              params:
+                                type: string
+                                description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+                    ds:
+                      type: object
+                      description: Record data for type DS.
+                      required: &id016
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: The digest of a child zone's key (RFC 4034 section 5).
+                            required: &id017
+                            - keyTag
+                            - algorithm
+                            - digestType
+                            - digest
+                            properties:
+                              keyTag:
+                                type: integer
+                                description: Tag of the key.
+                                minimum: 0
+                                maximum: 65535
+                              algorithm:
+                                type: integer
+                                description: DNSSEC algorithm number of the key.
+                                minimum: 0
+                                maximum: 255
+                              digestType:
+                                type: integer
+                                description: Digest algorithm, such as 2 for SHA-256.
+                                minimum: 0
+                                maximum: 255
+                              digest:
+                                type: string
+                                description: Digest in hexadecimal.
+                    tlsa:
+                      type: object
+                      description: Record data for type TLSA.
+                      required: &id018
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A TLS certificate association (RFC 6698).
+                            required: &id019
+                            - usage
+                            - selector
+                            - matchingType
+                            - certificate
+                            properties:
+                              usage:
+                                type: integer
+                                description: Certificate usage, such as 3 for DANE-EE.
+                                minimum: 0
+                                maximum: 255
+                              selector:
+                                type: integer
+                                description: 0 for the certificate, or 1 for its public key.
+                                minimum: 0
+                                maximum: 255
+                              matchingType:
+                                type: integer
+                                description: 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
+                                minimum: 0
+                                maximum: 255
+                              certificate:
+                                type: string
+                                description: Certificate association data in hexadecimal.
+                    sshfp:
+                      type: object
+                      description: Record data for type SSHFP.
+                      required: &id020
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: An SSH host key fingerprint (RFC 4255).
+                            required: &id021
+                            - algorithm
+                            - fingerprintType
+                            - fingerprint
+                            properties:
+                              algorithm:
+                                type: integer
+                                description: Key algorithm, such as 4 for Ed25519.
+                                minimum: 0
+                                maximum: 255
+                              fingerprintType:
+                                type: integer
+                                description: 1 for SHA-1, or 2 for SHA-256.
+                                minimum: 0
+                                maximum: 255
+                              fingerprint:
+                                type: string
+                                description: Fingerprint in hexadecimal.
+                    naptr:
+                      type: object
+                      description: Record data for type NAPTR.
+                      required: &id022
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A naming authority pointer (RFC 3403).
+                            required: &id023
+                            - order
+                            - preference
+                            - replacement
+                            properties:
+                              order:
+                                type: integer
+                                description: Lower values are processed first.
+                                minimum: 0
+                                maximum: 65535
+                              preference:
+                                type: integer
+                                description: Priority among records of equal order.
+                                minimum: 0
+                                maximum: 65535
+                              flags:
+                                type: string
+                                description: Flags, such as S or U.
+                              service:
+                                type: string
+                                description: Service parameters, such as SIP+D2T.
+                              regexp:
+                                type: string
+                                description: Substitution expression, without zone file escapes.
+                              replacement:
+                                type: string
+                                description: Next name to query without a trailing dot, or "." for none.
+                    rdata:
+                      type: array
+                      description: Records in zone file syntax, instead of a typed body. Names end with a dot. Not allowed
+                        for A, AAAA, CNAME or NS.
+                      minItems: 1
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     name:
                       type: string
                       description: Name relative to the zone, such as www, *.apps, or @ for the apex.
                     type:
                       type: string
                       description: Record type.
-                      enum: &id010
-                      - A
-                      - AAAA
-                      - TXT
-                      - CNAME
-                      - MX
-                      - CAA
-                      - NS
+                      maxLength: 16
+                      pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
                     ttl:
                       type: integer
                       description: TTL in seconds.
@@ -357,7 +621,7 @@ spec:
                         a:
                           type: object
                           description: Record data for type A.
-                          required: *id001
+                          required: *id003
                           properties:
                             addresses:
                               type: array
@@ -369,7 +633,7 @@ spec:
                         aaaa:
                           type: object
                           description: Record data for type AAAA.
-                          required: *id002
+                          required: *id004
                           properties:
                             addresses:
                               type: array
@@ -381,7 +645,7 @@ spec:
                         txt:
                           type: object
                           description: Record data for type TXT.
-                          required: *id003
+                          required: *id005
                           properties:
                             values:
                               type: array
@@ -394,7 +658,7 @@ spec:
                         cname:
                           type: object
                           description: Record data for type CNAME.
-                          required: *id004
+                          required: *id006
                           properties:
                             target:
                               type: string
@@ -402,7 +666,7 @@ spec:
                         mx:
                           type: object
                           description: Record data for type MX.
-                          required: *id005
+                          required: *id007
                           properties:
                             records:
                               type: array
@@ -412,7 +676,7 @@ spec:
                               items:
                                 type: object
                                 description: One mail exchange (RFC 1035 section 3.3.9).
-                                required: *id006
+                                required: *id008
                                 properties:
                                   preference:
                                     type: integer
@@ -426,7 +690,7 @@ spec:
                         caa:
                           type: object
                           description: Record data for type CAA.
-                          required: *id007
+                          required: *id009
                           properties:
                             records:
                               type: array
@@ -436,7 +700,7 @@ spec:
                               items:
                                 type: object
                                 description: A Certification Authority Authorization record (RFC 8659).
-                                required: *id008
+                                required: *id010
                                 properties:
                                   flags:
                                     type: integer
@@ -453,7 +717,7 @@ spec:
                         ns:
                           type: object
                           description: Record data for type NS, which delegates a child zone.
-                          required: *id009
+                          required: *id011
                           properties:
                             nameServers:
                               type: array
@@ -463,13 +727,256 @@ spec:
                               x-kubernetes-list-type: atomic
                               items:
                                 type: string
+                        srv:
+                          type: object
+                          description: Record data for type SRV.
+                          required: *id012
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A service location (RFC 2782).
+                                required: *id013
+                                properties:
+                                  priority:
+                                    type: integer
+                                    description: Lower values are tried first.
+                                    minimum: 0
+                                    maximum: 65535
+                                  weight:
+                                    type: integer
+                                    description: Share of traffic among records of equal priority.
+                                    minimum: 0
+                                    maximum: 65535
+                                  port:
+                                    type: integer
+                                    description: Port of the service.
+                                    minimum: 0
+                                    maximum: 65535
+                                  target:
+                                    type: string
+                                    description: Host name without a trailing dot, or "." if the service is unavailable.
+                        ptr:
+                          type: object
+                          description: Record data for type PTR.
+                          required: *id014
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A pointer to another name (RFC 1035 section 3.3.12).
+                                required: *id015
+                                properties:
+                                  target:
+                                    type: string
+                                    description: Absolute, lowercase name without a trailing dot.
+                        https:
+                          type: object
+                          description: Record data for type HTTPS.
+                          required: *id001
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A service binding (RFC 9460).
+                                required: *id002
+                                properties:
+                                  priority:
+                                    type: integer
+                                    description: Lower values are tried first. 0 makes the record an alias.
+                                    minimum: 0
+                                    maximum: 65535
+                                  target:
+                                    type: string
+                                    description: Host name without a trailing dot, or "." for the name of the record.
+                                  params:
+                                    type: string
+                                    description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+                        svcb:
+                          type: object
+                          description: Record data for type SVCB.
+                          required: *id001
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A service binding (RFC 9460).
+                                required: *id002
+                                properties:
+                                  priority:
+                                    type: integer
+                                    description: Lower values are tried first. 0 makes the record an alias.
+                                    minimum: 0
+                                    maximum: 65535
+                                  target:
+                                    type: string
+                                    description: Host name without a trailing dot, or "." for the name of the record.
+                                  params:
+                                    type: string
+                                    description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+                        ds:
+                          type: object
+                          description: Record data for type DS.
+                          required: *id016
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: The digest of a child zone's key (RFC 4034 section 5).
+                                required: *id017
+                                properties:
+                                  keyTag:
+                                    type: integer
+                                    description: Tag of the key.
+                                    minimum: 0
+                                    maximum: 65535
+                                  algorithm:
+                                    type: integer
+                                    description: DNSSEC algorithm number of the key.
+                                    minimum: 0
+                                    maximum: 255
+                                  digestType:
+                                    type: integer
+                                    description: Digest algorithm, such as 2 for SHA-256.
+                                    minimum: 0
+                                    maximum: 255
+                                  digest:
+                                    type: string
+                                    description: Digest in hexadecimal.
+                        tlsa:
+                          type: object
+                          description: Record data for type TLSA.
+                          required: *id018
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A TLS certificate association (RFC 6698).
+                                required: *id019
+                                properties:
+                                  usage:
+                                    type: integer
+                                    description: Certificate usage, such as 3 for DANE-EE.
+                                    minimum: 0
+                                    maximum: 255
+                                  selector:
+                                    type: integer
+                                    description: 0 for the certificate, or 1 for its public key.
+                                    minimum: 0
+                                    maximum: 255
+                                  matchingType:
+                                    type: integer
+                                    description: 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
+                                    minimum: 0
+                                    maximum: 255
+                                  certificate:
+                                    type: string
+                                    description: Certificate association data in hexadecimal.
+                        sshfp:
+                          type: object
+                          description: Record data for type SSHFP.
+                          required: *id020
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: An SSH host key fingerprint (RFC 4255).
+                                required: *id021
+                                properties:
+                                  algorithm:
+                                    type: integer
+                                    description: Key algorithm, such as 4 for Ed25519.
+                                    minimum: 0
+                                    maximum: 255
+                                  fingerprintType:
+                                    type: integer
+                                    description: 1 for SHA-1, or 2 for SHA-256.
+                                    minimum: 0
+                                    maximum: 255
+                                  fingerprint:
+                                    type: string
+                                    description: Fingerprint in hexadecimal.
+                        naptr:
+                          type: object
+                          description: Record data for type NAPTR.
+                          required: *id022
+                          properties:
+                            records:
+                              type: array
+                              description: Unique records.
+                              minItems: 1
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A naming authority pointer (RFC 3403).
+                                required: *id023
+                                properties:
+                                  order:
+                                    type: integer
+                                    description: Lower values are processed first.
+                                    minimum: 0
+                                    maximum: 65535
+                                  preference:
+                                    type: integer
+                                    description: Priority among records of equal order.
+                                    minimum: 0
+                                    maximum: 65535
+                                  flags:
+                                    type: string
+                                    description: Flags, such as S or U.
+                                  service:
+                                    type: string
+                                    description: Service parameters, such as SIP+D2T.
+                                  regexp:
+                                    type: string
+                                    description: Substitution expression, without zone file escapes.
+                                  replacement:
+                                    type: string
+                                    description: Next name to query without a trailing dot, or "." for none.
+                        rdata:
+                          type: array
+                          description: Records in zone file syntax, instead of a typed body. Names end with a dot. Not allowed
+                            for A, AAAA, CNAME or NS.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
                         name:
                           type: string
                           description: Name relative to the zone, such as www, *.apps, or @ for the apex.
                         type:
                           type: string
                           description: Record type.
-                          enum: *id010
+                          maxLength: 16
+                          pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
                         ttl:
                           type: integer
                           description: TTL in seconds.

@@ -36,6 +36,7 @@ _RESERVED: Final = frozenset(
         "record-https-priority",
         "record-https-target-name",
         "record-https-alpn",
+        "record-https-params",
     }
 )
 
@@ -116,9 +117,7 @@ def _parse_member(fields: Mapping[str, str]) -> Member:
     try:
         kind = MemberType(text)
     except ValueError as error:
-        raise ValueError(
-            f"record-type: unsupported type {quote(text)}; expected one of {', '.join(MemberType)}"
-        ) from error
+        raise ValueError(f"record-type: unsupported type {quote(text)}") from error
     target = _decode_text_field(fields, "record-target")
     if kind is MemberType.SRV:
         numbers = (_parse_uint16(fields, f"record-srv-{name}") for name in ("priority", "weight", "port"))
@@ -128,7 +127,8 @@ def _parse_member(fields: Mapping[str, str]) -> Member:
             _decode_text_field(fields, "record-https-target-name"),
             _decode_text_field(fields, "record-https-alpn"),
         )
-        return Member(kind, target, https=Https(_parse_uint16(fields, "record-https-priority"), name, alpn))
+        params = _decode_text_field(fields, "record-https-params") if "record-https-params" in fields else ""
+        return Member(kind, target, https=Https(_parse_uint16(fields, "record-https-priority"), name, alpn, params))
     return Member(kind, target)
 
 
@@ -142,6 +142,8 @@ def _member_fields(member: Member) -> dict[str, str]:
         fields["record-https-priority"] = str(member.https.priority)
         fields["record-https-target-name"] = _encode_base64url(member.https.target_name)
         fields["record-https-alpn"] = _encode_base64url(member.https.alpn)
+        if member.https.params:  # dnsweaver keeps this key as metadata.
+            fields["record-https-params"] = _encode_base64url(member.https.params)
     return fields
 
 

@@ -2,29 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
-from dataclasses import dataclass
-from enum import StrEnum
+from dataclasses import dataclass, replace
 from typing import Final
 
-from zonemodel.records import MODELS, RecordBodies, RecordType, present_body_types, record_values
+from zonemodel.records import RecordBodies, RecordType, record_values
 from zonemodel.records.model import normalize_name
 
-
-class MemberType(StrEnum):
-    """The record types that the ownership format supports."""
-
-    A = "A"
-    AAAA = "AAAA"
-    CNAME = "CNAME"
-    TXT = "TXT"
-    SRV = "SRV"
-    HTTPS = "HTTPS"
-    MX = "MX"
-    CAA = "CAA"
-    NS = "NS"
-    # Every other RecordType is a member too, so a new record type needs no entry here.
-    vars().update({name: name for name in sorted(RecordType.__members__.keys() - vars().keys())})
+MemberType = RecordType
+"""A marker can describe a record of any type."""
+_ALPN: Final = re.compile(r'(?:^| )alpn="([\w,./-]+)"')
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,11 +26,12 @@ class Srv:
 
 @dataclass(frozen=True, slots=True)
 class Https:
-    """The fields of an HTTPS record (RFC 9460); `priority` is 0 to 65535."""
+    """The fields of an HTTPS record (RFC 9460); `priority` is 0 to 65535. `params` lists the other parameters."""
 
     priority: int
     target_name: str
     alpn: str
+    params: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,40 +52,44 @@ class Member:
         kind = MemberType(record_type)
         if kind is MemberType.SRV:
             priority, weight, port, target = text.split(" ", 3)
-            return cls(kind, target, Srv(int(priority), int(weight), int(port)))
+            return cls(kind, normalize_name(target) or ".", Srv(int(priority), int(weight), int(port)))
+        if kind is MemberType.HTTPS:
+            priority, target, params = f"{text} ".split(" ", 2)
+            target, alpn = normalize_name(target) or ".", _ALPN.search(params)
+            https = Https(int(priority), target, alpn[1] if alpn else "", _ALPN.sub("", params, 1).strip())
+            return cls(kind, target, https=https)
         return cls(kind, text)
 
     @property
     def text(self) -> str:
         """The text form of the record; the inverse of `from_text`."""
-        srv = self.srv
-        return self.target if srv is None else f"{srv.priority} {srv.weight} {srv.port} {self.target}"
+        if srv := self.srv:
+            return f"{srv.priority} {srv.weight} {srv.port} {self.target}"
+        if https := self.https:
+            alpn = f" alpn={https.alpn}" if https.alpn else ""
+            return f"{https.priority} {https.target_name}{alpn} {https.params}".rstrip()
+        return self.target
 
     @property
     def identity(self) -> Member:
         """The canonical form of the record, for comparisons."""
-        https = self.https
-        if https is not None:
-            https = Https(https.priority, normalize_name(https.target_name), https.alpn)
-        model = _TARGET_MODELS.get(self.type)
-        return Member(self.type, model.normalize_text(self.target) if model else self.target, self.srv, https)
+        if self.type not in (MemberType.SRV, MemberType.HTTPS):
+            return Member(self.type, self.type.model.normalize_text(self.target))
+        https = self.https and replace(self.https, target_name=normalize_name(self.https.target_name) or ".")
+        return Member(self.type, normalize_name(self.target) or ".", self.srv, https)
 
     @property
     def is_valid(self) -> bool:
-        """Whether `target` is valid for the record type. An invalid target makes ownership ambiguous."""
-        model = _TARGET_MODELS.get(self.type)
+        """Whether the data is valid for the record type. Invalid data makes ownership ambiguous."""
+        model = self.type.model
         try:
-            return model is None or bool(model.to_rdata(model.from_text(self.target)))
+            model.to_rdata(model.from_text(self.text))
         except ValueError:
             return False
+        return True
 
 
-# The ownership format stores the numbers of an SRV record separately, so its target is a bare name, like that of a CNAME.
-_TARGET_MODELS: Final = {**MODELS, "SRV": RecordType.CNAME.model}
-
-
-def members_of(bodies: RecordBodies) -> Iterator[Member]:
+def members_of(record_type: RecordType, bodies: RecordBodies) -> Iterator[Member]:
     """Yield a member for each record in `bodies`."""
-    for record_type in present_body_types(bodies):
-        for value in record_values(record_type, bodies):
-            yield Member.from_text(record_type, record_type.model.to_text(value))
+    for value in record_values(record_type, bodies):
+        yield Member.from_text(record_type, record_type.model.to_text(value))

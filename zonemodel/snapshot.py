@@ -11,7 +11,7 @@ from typing import Final
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to, to_wire
-from zonemodel.records import RecordType, encode_bodies, present_body_types
+from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields
 from zonemodel.rrset import RRset
 
 SOA_CODE: Final = 6
@@ -144,11 +144,10 @@ def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
 
 def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
     """Convert a record set to wire format. Raises ValueError if its body is invalid or does not match its type."""
-    if (present := present_body_types(record_set)) != (record_set.type,):
-        found = ", ".join(each.field for each in present) or "none"
-        raise ValueError(
-            f"{record_set.name} {record_set.type} must set only the field {record_set.type.field}, got {found}"
-        )
+    field = body_field(record_set.type, record_set)
+    if (present := present_body_fields(record_set)) != (field,):
+        found = ", ".join(present) or "none"
+        raise ValueError(f"{record_set.name} {record_set.type} must set only the field {field}, got {found}")
     owner = to_wire(owner_fqdn(OwnerName(record_set.name), domain))
     return RRset(owner, record_set.type.code, record_set.ttl, encode_bodies(record_set))
 

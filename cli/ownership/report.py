@@ -140,12 +140,7 @@ def finding_to_json(finding: OwnershipFinding) -> dict[str, Any]:
 
 def format_target(member: Member) -> str:
     """Format the record data stored in a marker, in zone file syntax."""
-    if member.srv is not None:
-        return f"{member.srv.priority} {member.srv.weight} {member.srv.port} {member.target}"
-    if member.https is not None:
-        alpn = f" alpn={member.https.alpn}" if member.https.alpn else ""
-        return f"{member.https.priority} {member.https.target_name}{alpn}"
-    return member.target
+    return member.text
 
 
 def dump_json(document: dict[str, Any]) -> str:

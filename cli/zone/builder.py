@@ -21,7 +21,7 @@ from controllers.core.providercontract.field import EXPECTED_OBJECT_NAME, is_sub
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
-from zonemodel.records import RecordType
+from zonemodel.records import CORE_TYPES, RecordType
 from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
 
@@ -51,7 +51,7 @@ def record_set_object_name(zone_name: str, owner: OwnerName, record_type: Record
     readable = _readable_name(owner)
     kind = record_type.field
     name = f"{readable}-{kind}.{zone_name}"
-    if _is_reversible(owner, readable) and _is_unambiguous(name) and _fits(name):
+    if _is_reversible(owner, readable) and _is_unambiguous(name, record_type) and _fits(name):
         return name
     remaining = MAX_OBJECT_NAME - len(f"-{kind}-.{zone_name}") - _DIGEST_DIGITS
     return f"{_truncate(readable, remaining)}-{kind}-{_digest(zone_name, owner, kind)}.{zone_name}"
@@ -75,8 +75,10 @@ def _is_reversible(owner: OwnerName, readable: str) -> bool:
     return owner == readable and owner != _APEX_LABEL and owner.split(".")[0] != _WILDCARD_LABEL
 
 
-def _is_unambiguous(name: str) -> bool:
-    endings = tuple(f"-{record_type.field}" for record_type in RecordType)
+def _is_unambiguous(name: str, record_type: RecordType) -> bool:
+    # Names of the core types must stay as earlier releases generated them.
+    kinds = CORE_TYPES if record_type in CORE_TYPES else (*RecordType, record_type)
+    endings = tuple(f"-{kind.field}" for kind in kinds)
     return sum(label.endswith(endings) for label in name.split(".")) == 1
 
 

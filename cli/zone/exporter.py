@@ -13,7 +13,7 @@ from controllers.providers.hosted.parameters import ZoneHeader
 from zonemodel.field import Field, FieldError, require_integer, require_string
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
 from zonemodel.name import Fqdn, OwnerName, to_wire, validate_domain_name, validate_name_length
-from zonemodel.records import MAX_TTL_S, RecordType, validate_body, validate_owner_field
+from zonemodel.records import MAX_TTL_S, RecordType, validate_body, validate_owner_field, validate_type
 from zonemodel.records.model import CoreValidation, ToggleState
 from zonemodel.rrset import ZoneData
 from zonemodel.snapshot import Snapshot, rrsets
@@ -152,8 +152,7 @@ def _validate_spec(spec: Field, domain: Fqdn) -> Iterator[FieldError]:
     name, kind = spec.child("name"), spec.child("type")
     yield from require_string(name, "a name relative to the zone")
     yield from validate_owner_field(name, kind.text)
-    if kind.text not in set(RecordType):
-        yield kind.error(f"one of {', '.join(RecordType)}")
+    yield from validate_type(kind)
     yield from require_integer(spec.child("ttl"), 1, MAX_TTL_S)
     yield from validate_body(spec, _validation_toggle)
     if name.text and (problem := validate_name_length(OwnerName(name.text), domain)):

@@ -171,7 +171,7 @@ def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -
 
     record_type = TYPES_BY_CODE.get(rrset.rdtype)
     if record_type is None:
-        return skipped(SkipReason.TYPE, f"must be one of {', '.join(RecordType)}")
+        return skipped(SkipReason.TYPE, f"must be one of {', '.join(TYPES_BY_CODE.values())}")
     if (occlusion := occlusions.find_occlusion(rrset)) is not None:
         return skipped(SkipReason.OCCLUDED, occlusion)
     if rrset.ttl_s == 0:

@@ -11,7 +11,7 @@ from controllers.api.group import PROVIDERS
 from controllers.api.meta import ApiObject, make_parser
 from controllers.api.schema import structural_schema
 from zonemodel.model import Model
-from zonemodel.records import RecordType
+from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 
 ATOMIC = {"x-kubernetes-list-type": "atomic"}
 
@@ -179,13 +179,35 @@ class RecordSetContract(ClaimContract):
 
     supported_types: Annotated[
         tuple[RecordType, ...],
-        Field(description="Record types that the provider supports.", json_schema_extra=ATOMIC),
+        Field(
+            description="Supported record types among A, AAAA, TXT, CNAME, MX, CAA and NS.", json_schema_extra=ATOMIC
+        ),
     ]
+    extended_types: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            description='Other supported record types, or "*" for all. Listing TXT, MX or CAA allows spec.rdata for that type.',
+            json_schema_extra=ATOMIC,
+        ),
+    ] = None
     schemas: Annotated[RecordSetSchemas, Field(description="Schemas of provider-specific fields.")] = RecordSetSchemas()
     disable_validations: Annotated[
         tuple[ValidationToggle, ...],
         Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),
     ] = ()
+
+    @property
+    def type_names(self) -> str:
+        """The supported types, formatted for an error message."""
+        return ", ".join(dict.fromkeys((*self.supported_types, *(self.extended_types or ()))))
+
+    def supports(self, record_type: str) -> bool:
+        """Return whether the provider supports a record type."""
+        return record_type in self.supported_types if record_type in CORE_TYPES else self.supports_rdata(record_type)
+
+    def supports_rdata(self, record_type: str) -> bool:
+        """Return whether the provider accepts `spec.rdata` for a record type."""
+        return not {record_type, ALL_TYPES}.isdisjoint(self.extended_types or ())
 
 
 class ZoneUnitContract(Model):

@@ -13,9 +13,7 @@ from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
 from zonemodel.model import Model
-from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
-
-_TYPE_NAMES: Final = " or ".join(", ".join(RecordType).rsplit(", ", 1))
+from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +38,7 @@ class RecordSetSpec(RecordBodies):
         ProviderRef,
         Field(description="Provider and version that this spec uses. The provider must match the Zone's. Immutable."),
     ]
-    type: Annotated[RecordType, Field(description=f"Record type: {_TYPE_NAMES}. Immutable.")]
+    type: Annotated[RecordType, Field(description="Record type, such as A, TXT, SRV or TYPE65280. Immutable.")]
     name: Annotated[
         str,
         Field(
@@ -84,7 +82,7 @@ RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]
 _parse_strict = make_parser(RecordSetSpec, RecordSetStatus)
 MAX_ERRORS_PER_FIELD: Final = 50
 """Limit on the errors kept per field, because a condition message cannot list thousands."""
-_LENIENT_FIELDS: Final = frozenset({"ttl", *(item.field for item in RecordType)})
+_LENIENT_FIELDS: Final = frozenset({"ttl", *BODY_FIELDS})
 
 
 def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:

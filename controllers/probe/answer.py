@@ -20,7 +20,7 @@ import dns.rdatatype
 import dns.rrset
 
 from zonemodel.name import MAX_NAME_OCTETS, Fqdn, OwnerName, owner_fqdn
-from zonemodel.records import TYPES_BY_CODE
+from zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
 MAX_RECORDS: Final = 512
@@ -129,7 +129,7 @@ def parse_answer(message: dns.message.Message, question: Question, zone: str) ->
 
 def format_rdata(rdata: dns.rdata.Rdata) -> str:
     """Return the canonical text of a record, or its presentation format if the type has no record model."""
-    record_type = TYPES_BY_CODE.get(rdata.rdtype)
+    record_type = RecordType.from_code(rdata.rdtype)
     if record_type is None or rdata.rdclass != dns.rdataclass.IN:
         return rdata.to_text()
     return record_type.model.canonical_text(rdata)

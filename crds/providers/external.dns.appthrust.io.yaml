@@ -97,6 +97,8 @@ spec:
       - MX
       - CAA
       - NS
+      extendedTypes:
+      - '*'
       schemas:
         options:
           openAPIV3Schema:

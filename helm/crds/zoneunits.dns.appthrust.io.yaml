@@ -277,6 +277,276 @@ spec:
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
+                    srv:
+                      type: object
+                      description: Record data for type SRV.
+                      required:
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A service location (RFC 2782).
+                            required:
+                            - priority
+                            - weight
+                            - port
+                            - target
+                            properties:
+                              priority:
+                                type: integer
+                                description: Lower values are tried first.
+                                minimum: 0
+                                maximum: 65535
+                              weight:
+                                type: integer
+                                description: Share of traffic among records of equal priority.
+                                minimum: 0
+                                maximum: 65535
+                              port:
+                                type: integer
+                                description: Port of the service.
+                                minimum: 0
+                                maximum: 65535
+                              target:
+                                type: string
+                                description: Host name without a trailing dot, or "." if the service is unavailable.
+                    ptr:
+                      type: object
+                      description: Record data for type PTR.
+                      required:
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A pointer to another name (RFC 1035 section 3.3.12).
+                            required:
+                            - target
+                            properties:
+                              target:
+                                type: string
+                                description: Absolute, lowercase name without a trailing dot.
+                    https:
+                      type: object
+                      description: Record data for type HTTPS.
+                      required: &id002
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A service binding (RFC 9460).
+                            required: &id003
+                            - priority
+                            - target
+                            properties:
+                              priority:
+                                type: integer
+                                description: Lower values are tried first. 0 makes the record an alias.
+                                minimum: 0
+                                maximum: 65535
+                              target:
+                                type: string
+                                description: Host name without a trailing dot, or "." for the name of the record.
+                              params:
+                                type: string
+                                description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+                    svcb:
+                      type: object
+                      description: Record data for type SVCB.
+                      required: *id002
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A service binding (RFC 9460).
+                            required: *id003
+                            properties:
+                              priority:
+                                type: integer
+                                description: Lower values are tried first. 0 makes the record an alias.
+                                minimum: 0
+                                maximum: 65535
+                              target:
+                                type: string
+                                description: Host name without a trailing dot, or "." for the name of the record.
+                              params:
+                                type: string
+                                description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+                    ds:
+                      type: object
+                      description: Record data for type DS.
+                      required:
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: The digest of a child zone's key (RFC 4034 section 5).
+                            required:
+                            - keyTag
+                            - algorithm
+                            - digestType
+                            - digest
+                            properties:
+                              keyTag:
+                                type: integer
+                                description: Tag of the key.
+                                minimum: 0
+                                maximum: 65535
+                              algorithm:
+                                type: integer
+                                description: DNSSEC algorithm number of the key.
+                                minimum: 0
+                                maximum: 255
+                              digestType:
+                                type: integer
+                                description: Digest algorithm, such as 2 for SHA-256.
+                                minimum: 0
+                                maximum: 255
+                              digest:
+                                type: string
+                                description: Digest in hexadecimal.
+                    tlsa:
+                      type: object
+                      description: Record data for type TLSA.
+                      required:
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A TLS certificate association (RFC 6698).
+                            required:
+                            - usage
+                            - selector
+                            - matchingType
+                            - certificate
+                            properties:
+                              usage:
+                                type: integer
+                                description: Certificate usage, such as 3 for DANE-EE.
+                                minimum: 0
+                                maximum: 255
+                              selector:
+                                type: integer
+                                description: 0 for the certificate, or 1 for its public key.
+                                minimum: 0
+                                maximum: 255
+                              matchingType:
+                                type: integer
+                                description: 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
+                                minimum: 0
+                                maximum: 255
+                              certificate:
+                                type: string
+                                description: Certificate association data in hexadecimal.
+                    sshfp:
+                      type: object
+                      description: Record data for type SSHFP.
+                      required:
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: An SSH host key fingerprint (RFC 4255).
+                            required:
+                            - algorithm
+                            - fingerprintType
+                            - fingerprint
+                            properties:
+                              algorithm:
+                                type: integer
+                                description: Key algorithm, such as 4 for Ed25519.
+                                minimum: 0
+                                maximum: 255
+                              fingerprintType:
+                                type: integer
+                                description: 1 for SHA-1, or 2 for SHA-256.
+                                minimum: 0
+                                maximum: 255
+                              fingerprint:
+                                type: string
+                                description: Fingerprint in hexadecimal.
+                    naptr:
+                      type: object
+                      description: Record data for type NAPTR.
+                      required:
+                      - records
+                      properties:
+                        records:
+                          type: array
+                          description: Unique records.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A naming authority pointer (RFC 3403).
+                            required:
+                            - order
+                            - preference
+                            - replacement
+                            properties:
+                              order:
+                                type: integer
+                                description: Lower values are processed first.
+                                minimum: 0
+                                maximum: 65535
+                              preference:
+                                type: integer
+                                description: Priority among records of equal order.
+                                minimum: 0
+                                maximum: 65535
+                              flags:
+                                type: string
+                                description: Flags, such as S or U.
+                              service:
+                                type: string
+                                description: Service parameters, such as SIP+D2T.
+                              regexp:
+                                type: string
+                                description: Substitution expression, without zone file escapes.
+                              replacement:
+                                type: string
+                                description: Next name to query without a trailing dot, or "." for none.
+                    rdata:
+                      type: array
+                      description: Records in zone file syntax, instead of a typed body. Names end with a dot. Not allowed
+                        for A, AAAA, CNAME or NS.
+                      minItems: 1
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     recordSetNamespace:
                       type: string
                       description: Namespace of the RecordSet.
@@ -293,14 +563,8 @@ spec:
                     type:
                       type: string
                       description: Record type.
-                      enum:
-                      - A
-                      - AAAA
-                      - TXT
-                      - CNAME
-                      - MX
-                      - CAA
-                      - NS
+                      maxLength: 16
+                      pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
                     ttl:
                       type: integer
                       description: Time to live in seconds.
@@ -448,7 +712,7 @@ spec:
                     status:
                       type: string
                       description: 'Status of the condition: True, False or Unknown.'
-                      enum: &id002
+                      enum: &id004
                       - 'True'
                       - 'False'
                       - Unknown
@@ -499,7 +763,7 @@ spec:
                         status:
                           type: string
                           description: 'Status of the condition: True, False or Unknown.'
-                          enum: *id002
+                          enum: *id004
                         observedGeneration:
                           type: integer
                           description: The metadata.generation that the condition is based on.
@@ -578,7 +842,7 @@ spec:
                           status:
                             type: string
                             description: 'Status of the condition: True, False or Unknown.'
-                            enum: *id002
+                            enum: *id004
                           observedGeneration:
                             type: integer
                             description: The metadata.generation that the condition is based on.
@@ -717,7 +981,7 @@ spec:
                           status:
                             type: string
                             description: 'Status of the condition: True, False or Unknown.'
-                            enum: *id002
+                            enum: *id004
                           observedGeneration:
                             type: integer
                             description: The metadata.generation that the condition is based on.

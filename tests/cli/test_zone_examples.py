@@ -17,7 +17,7 @@ from controllers.providers.hosted.config import PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.parameters import Parameters, parse_parameters
 from zonemodel.name import to_wire
-from zonemodel.records import RecordType
+from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import read_zone_file
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -27,7 +27,7 @@ def test_hosted_example_covers_all_record_types() -> None:
     manifests = load_manifests([str(EXAMPLES / "hosted")])
     found = export_zone(manifests, ExportOptions(), 0)
     assert found.skipped == ()
-    assert {each["spec"]["type"] for each in manifests if each["kind"] == "RecordSet"} == set(RecordType)
+    assert {each["spec"]["type"] for each in manifests if each["kind"] == "RecordSet"} == set(CORE_TYPES)
     owners = {each.owner for each in found.zone.rrsets}
     assert {to_wire(f"{name}.example.com") for name in ("www", "*.app", "lab", "ns1.lab", "ns1")} <= owners
 

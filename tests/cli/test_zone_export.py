@@ -284,7 +284,7 @@ def test_export_requires_selecting_exactly_one_zone() -> None:
 def test_export_reports_all_record_set_errors() -> None:
     wrong = address("WWW", ttl=0)
     wrong["spec"]["a"] = {"addresses": ["x"]}
-    unknown = manifest("RecordSet", "s", {"zoneRef": {"name": "z"}, "type": "SRV", "name": "s", "ttl": 1})
+    unknown = manifest("RecordSet", "s", {"zoneRef": {"name": "z"}, "type": "SOA", "name": "s", "ttl": 1})
     errors = export_error(zone_class(), zone(), wrong, unknown).splitlines()
     assert [": ".join(line.split(": ")[:2]) for line in errors] == [
         "RecordSet WWW-a: spec.name",

@@ -17,7 +17,7 @@ from cli.zone.importer import SkipReason, ZoneImport, import_zone
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
-from zonemodel.records import RecordType
+from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 
 ZONES = Path(__file__).parent / "zones"
@@ -62,7 +62,7 @@ def test_import_supports_all_record_types() -> None:
             "provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"},
         },
     }
-    assert {each["spec"]["type"] for each in record_sets} == set(RecordType)
+    assert {each["spec"]["type"] for each in record_sets} == set(CORE_TYPES)
     assert len({each["metadata"]["name"] for each in record_sets}) == len(record_sets)
 
 

@@ -302,7 +302,7 @@ def test_members_of_yields_one_member_per_record() -> None:
         mx=MXBody(records=(MXRecord(preference=10, exchange="mail.example.com"),)),
         caa=CAABody(records=(CAARecord(flags=0, tag="issue", value="ca.example.net; x=1, y=2"),)),
     )
-    found = [(each.type, each.target) for each in members_of(bodies)]
+    found = [(each.type, each.target) for kind in MemberType for each in members_of(kind, bodies)]
     assert sorted(found) == [
         ("A", "192.0.2.1"),
         ("A", "192.0.2.2"),

@@ -56,7 +56,7 @@ def test_unrelated_txt_values_are_not_markers(value: str) -> None:
         (marker("prod", "A", "x") + ",z=1,z=1", "prod", "duplicate key 'z'"),
         (marker("prod", "A", "x") + ",heritage=dnsweaver", "prod", "duplicate key 'heritage'"),
         (marker("prod", "A", "x").replace("n=2", "n=1"), "prod", "record-version: must be 2, got '1'"),
-        (marker("prod", "PTR", "x"), "prod", "record-type: unsupported type 'PTR'"),
+        (marker("prod", "SOA", "x"), "prod", "record-type: unsupported type 'SOA'"),
         (marker("prod", "a", "x"), "prod", "record-type: unsupported type 'a'"),
         (marker("prod", "A", "x").replace("record-target", "target"), "prod", "record-target is missing"),
         (marker("prod", "A", "x").replace("eA", "eA=="), "prod", "record-target: must be base64url"),

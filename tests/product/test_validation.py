@@ -60,7 +60,7 @@ INVALID: dict[str, InvalidCase] = {
         zone_with(
             domainName="Example.COM.",
             allowedRecordSets=[
-                {"namespaces": {"selector": {}}, "records": [{"name": {"pattern": "("}, "types": ["A", "SRV"]}]}
+                {"namespaces": {"selector": {}}, "records": [{"name": {"pattern": "("}, "types": ["A", "SOA"]}]}
             ],
         ),
         {

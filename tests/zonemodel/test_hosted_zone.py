@@ -46,7 +46,7 @@ def test_soa_has_documented_defaults() -> None:
         {"digest": "sha256:abc"},
         {"digest": "0" * 64},
         {"soa": {"mname": "a", "rname": "b", "refresh": 0}},
-        {"recordSets": [{"name": "www", "type": "SRV", "ttl": 1}]},
+        {"recordSets": [{"name": "www", "type": "SOA", "ttl": 1}]},
         {"recordSets": [{"name": "www", "type": "A", "ttl": 2**31}]},
         {"recordSets": [{"name": "www", "type": "A", "ttl": -1}]},
     ],

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from pydantic import ValidationError
 
 from tests.zonemodel.test_name import NAMES
-from zonemodel.records import RecordBodies, RecordType, encode_bodies
+from zonemodel.records import MODELS, RecordBodies, RecordType, encode_bodies
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.caa import CAABody, CAARecord
 from zonemodel.records.cname import CNAMEBody
@@ -31,7 +31,7 @@ def test_type_codes_match_iana_registry() -> None:
 
 
 def test_every_type_has_a_body_field() -> None:
-    assert {each.field for each in RecordType} == set(RecordBodies.model_fields)
+    assert {"rdata", *map(str.lower, MODELS)} == set(RecordBodies.model_fields)
 
 
 @given(st.lists(st.ip_addresses(v=4), min_size=1, max_size=5))

@@ -102,6 +102,8 @@ spec:
       - MX
       - CAA
       - NS
+      extendedTypes:
+      - '*'
       schemas:
         options:
           openAPIV3Schema:

@@ -148,6 +148,8 @@ spec:
       - MX
       - CAA
       - NS
+      extendedTypes:
+      - '*'
       schemas:
         options:
           openAPIV3Schema:
@@ -164,6 +166,9 @@ spec:
             type: object
             description: Always empty for hosted RecordSets.
             properties: {}
+      disableValidations:
+      - name: forbid-txt-non-printable-ascii
+        when: 'true'
     recordWithdrawal:
       schemas:
         statusProviderData:

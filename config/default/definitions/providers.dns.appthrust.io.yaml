@@ -424,19 +424,19 @@ spec:
                                 description: Explanation of when the reason is reported.
                         supportedTypes:
                           type: array
-                          description: Record types that the provider supports.
+                          description: Supported record types among A, AAAA, TXT, CNAME, MX, CAA and NS.
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
-                            description: The record types that a RecordSet supports.
-                            enum:
-                            - A
-                            - AAAA
-                            - TXT
-                            - CNAME
-                            - MX
-                            - CAA
-                            - NS
+                            maxLength: 16
+                            pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
+                        extendedTypes:
+                          type: array
+                          description: Other supported record types, or "*" for all. Listing TXT, MX or CAA allows spec.rdata
+                            for that type.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
                         schemas:
                           type: object
                           description: Schemas of provider-specific fields.

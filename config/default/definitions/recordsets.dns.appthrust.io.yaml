@@ -128,6 +128,193 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+              srv:
+                type: object
+                description: Record data for type SRV.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A service location (RFC 2782).
+                      properties:
+                        priority:
+                          type: integer
+                          description: Lower values are tried first.
+                        weight:
+                          type: integer
+                          description: Share of traffic among records of equal priority.
+                        port:
+                          type: integer
+                          description: Port of the service.
+                        target:
+                          type: string
+                          description: Host name without a trailing dot, or "." if the service is unavailable.
+              ptr:
+                type: object
+                description: Record data for type PTR.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A pointer to another name (RFC 1035 section 3.3.12).
+                      properties:
+                        target:
+                          type: string
+                          description: Absolute, lowercase name without a trailing dot.
+              https:
+                type: object
+                description: Record data for type HTTPS.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A service binding (RFC 9460).
+                      properties:
+                        priority:
+                          type: integer
+                          description: Lower values are tried first. 0 makes the record an alias.
+                        target:
+                          type: string
+                          description: Host name without a trailing dot, or "." for the name of the record.
+                        params:
+                          type: string
+                          description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+              svcb:
+                type: object
+                description: Record data for type SVCB.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A service binding (RFC 9460).
+                      properties:
+                        priority:
+                          type: integer
+                          description: Lower values are tried first. 0 makes the record an alias.
+                        target:
+                          type: string
+                          description: Host name without a trailing dot, or "." for the name of the record.
+                        params:
+                          type: string
+                          description: Parameters in zone file syntax, such as alpn=h2,h3 port=8443.
+              ds:
+                type: object
+                description: Record data for type DS.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: The digest of a child zone's key (RFC 4034 section 5).
+                      properties:
+                        keyTag:
+                          type: integer
+                          description: Tag of the key.
+                        algorithm:
+                          type: integer
+                          description: DNSSEC algorithm number of the key.
+                        digestType:
+                          type: integer
+                          description: Digest algorithm, such as 2 for SHA-256.
+                        digest:
+                          type: string
+                          description: Digest in hexadecimal.
+              tlsa:
+                type: object
+                description: Record data for type TLSA.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A TLS certificate association (RFC 6698).
+                      properties:
+                        usage:
+                          type: integer
+                          description: Certificate usage, such as 3 for DANE-EE.
+                        selector:
+                          type: integer
+                          description: 0 for the certificate, or 1 for its public key.
+                        matchingType:
+                          type: integer
+                          description: 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
+                        certificate:
+                          type: string
+                          description: Certificate association data in hexadecimal.
+              sshfp:
+                type: object
+                description: Record data for type SSHFP.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: An SSH host key fingerprint (RFC 4255).
+                      properties:
+                        algorithm:
+                          type: integer
+                          description: Key algorithm, such as 4 for Ed25519.
+                        fingerprintType:
+                          type: integer
+                          description: 1 for SHA-1, or 2 for SHA-256.
+                        fingerprint:
+                          type: string
+                          description: Fingerprint in hexadecimal.
+              naptr:
+                type: object
+                description: Record data for type NAPTR.
+                properties:
+                  records:
+                    type: array
+                    description: Unique records.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A naming authority pointer (RFC 3403).
+                      properties:
+                        order:
+                          type: integer
+                          description: Lower values are processed first.
+                        preference:
+                          type: integer
+                          description: Priority among records of equal order.
+                        flags:
+                          type: string
+                          description: Flags, such as S or U.
+                        service:
+                          type: string
+                          description: Service parameters, such as SIP+D2T.
+                        regexp:
+                          type: string
+                          description: Substitution expression, without zone file escapes.
+                        replacement:
+                          type: string
+                          description: Next name to query without a trailing dot, or "." for none.
+              rdata:
+                type: array
+                description: Records in zone file syntax, instead of a typed body. Names end with a dot. Not allowed for A,
+                  AAAA, CNAME or NS.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: string
               zoneRef:
                 type: object
                 description: Zone that contains the records. Immutable.
@@ -156,7 +343,7 @@ spec:
                   message: is immutable
               type:
                 type: string
-                description: 'Record type: A, AAAA, TXT, CNAME, MX, CAA or NS. Immutable.'
+                description: Record type, such as A, TXT, SRV or TYPE65280. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable

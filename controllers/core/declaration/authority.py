@@ -162,7 +162,7 @@ class ZoneDirectory:
             if is_at_or_below(item.name, name):
                 if not delegated and not (same_owner and self._will_move(item, child, name)):
                     yield item
-            elif item.type is RecordType.NS and is_at_or_below(name, item.name):
+            elif item.type in (RecordType.NS, RecordType.DNAME) and item.name in (*ancestors(name), APEX):
                 yield item
 
     def _will_move(self, item: UnitRecordSet, child: Zone, cut: str) -> bool:

@@ -4,6 +4,7 @@
 - A CNAME excludes other types at its name (RFC 1034 section 3.6.2), unless the Provider disables that rule.
 - A new record must not hide, or be hidden by, another namespace's records through a zone cut (RFC 1034 section
   4.2.1) or an empty non-terminal that masks a wildcard (RFC 4592 section 2.2.2).
+- No name can exist below a DNAME (RFC 6672 section 2.4), in any namespace: name servers would reject the zone.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from controllers.core.providercontract.contract import Contract
 from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.objects import ObjectKey
 from zonemodel.field import FieldError
-from zonemodel.name import ancestors, is_at_or_below
+from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
 
 
@@ -37,28 +38,50 @@ class OcclusionIndex:
         self._children = inputs.authority.children
         self._subtrees: dict[str, list[UnitRecordSet]] = defaultdict(list)
         self._cuts: dict[str, UnitRecordSet] = {}
+        self._dnames: dict[str, UnitRecordSet] = {}
         for item in items:
             self.add(item)
 
     def add(self, item: UnitRecordSet) -> None:
         """Add an admitted record set."""
-        for name in (item.name, *ancestors(item.name)):
+        for name in {item.name, *ancestors(item.name), APEX}:
             self._subtrees[name].append(item)
         if item.type is RecordType.NS:
             self._cuts[item.name] = item
+        elif item.type is RecordType.DNAME:
+            self._dnames[item.name] = item
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
         """Return RecordSetConflict if a new record set would hide, or be hidden by, another namespace's data."""
-        for conflicts in (self._cuts_above, self._data_below, self._masked_wildcards):
+        for conflicts in (self._dname_conflicts, self._cuts_above, self._data_below, self._masked_wildcards):
             for message in conflicts(item):
                 return condition_false(Reason.RECORD_SET_CONFLICT, message)
         return ACCEPTED
+
+    def _dname_conflicts(self, item: UnitRecordSet) -> Iterator[str]:
+        for name in (item.name, *ancestors(item.name), APEX):
+            if name in self._dnames and (name != item.name or item.type is RecordType.NS):
+                yield f"RecordSet {self._dnames[name].key} redirects the names below {name} with a DNAME. Use another name."
+        if item.type is not RecordType.DNAME:
+            return
+        for other in self._subtrees.get(item.name, ()):
+            if other.name != item.name or other.type is RecordType.NS:
+                yield f"The DNAME would hide RecordSet {other.key} at {other.name}. Ask its owner to delete it first."
+        for name, holder in sorted(self._children.items()):
+            if item.name in (*ancestors(name), APEX):
+                yield f"The DNAME would hide the Zone of namespace {holder} at {name}. Use another name."
 
     def _cuts_above(self, item: UnitRecordSet) -> Iterator[str]:
         namespace = item.record_set_namespace
         for name in (item.name, *ancestors(item.name)):
             cut = self._cuts.get(name)
             if cut is not None and self._is_glue(item, cut):
+                continue
+            if item.type is RecordType.DS and name == item.name:
+                # DS records are on the parent side of the cut and determine whether the child zone validates.
+                parties = {self._children.get(name), cut.record_set_namespace if cut else None} - {None}
+                if parties and namespace not in (*parties, self._zone.meta.namespace):
+                    yield f"Another namespace delegates or holds {name}. Ask it to create the DS records."
                 continue
             if cut is not None and cut.record_set_namespace != namespace:
                 yield f"RecordSet {cut.key} delegates {name}, which would hide this record. Create it in the child zone."
@@ -72,6 +95,12 @@ class OcclusionIndex:
         namespace = item.record_set_namespace
         exempt = (namespace, self._children.get(item.name))
         for other in self._subtrees.get(item.name, ()):
+            if (other.type, other.name, other.record_set_namespace) == (
+                RecordType.DS,
+                item.name,
+                self._zone.meta.namespace,
+            ):
+                continue
             revoked = not other.allowed and namespace == self._zone.meta.namespace
             if other.record_set_namespace not in exempt and not revoked:
                 yield f"The delegation would hide RecordSet {other.key} at {other.name}. Ask its owner to delete it first."

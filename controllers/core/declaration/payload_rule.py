@@ -31,7 +31,7 @@ from controllers.core.providercontract.field import format_errors
 from controllers.core.zoneunit.inputs import ZoneInputs
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 from zonemodel.name import APEX
-from zonemodel.records import RecordType, encode_bodies, validate_body
+from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields, validate_body
 from zonemodel.records.model import CoreValidation, ToggleState
 
 _BODY_TOGGLES: Final[Mapping[RecordType, str]] = {
@@ -90,8 +90,9 @@ def _evaluate_payloads(target: ClaimKind, claim: Zone | RecordSet, contract: Con
 
 def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldError]:
     spec = claim.spec
+    field = body_field(spec.type, spec)
     body_optional = _BODY_TOGGLES.get(spec.type) in disabled
-    invalid_fields = [item for item in spec.invalid_fields if item.field != spec.type.field or not body_optional]
+    invalid_fields = [item for item in spec.invalid_fields if item.field != field or not body_optional]
     yield from (
         FieldError(f"spec.{item.path}", describe_value(item.value), f"a valid value ({item.message})")
         for item in invalid_fields
@@ -101,10 +102,10 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
         yield Field("spec.ttl", None).error("a TTL in seconds", FieldErrorType.REQUIRED)
     if spec.type is RecordType.CNAME and spec.name == APEX and "forbid-cname-apex" not in disabled:
         yield FieldError("spec.name", f'"{APEX}"', "a name below the apex for a CNAME (RFC 1034 section 3.6.2)")
-    body_missing = getattr(spec, spec.type.field) is None
+    body_missing = getattr(spec, field) is None
     if body_missing and not body_optional:
-        if spec.type.field not in reported:
-            yield Field(f"spec.{spec.type.field}", None).error(f"{spec.type} record data", FieldErrorType.REQUIRED)
+        if field not in reported:
+            yield Field(f"spec.{field}", None).error(f"{spec.type} record data", FieldErrorType.REQUIRED)
         return
     # Any of these errors would make admission reject the entire ZoneUnit write, including other items.
     printable = not disabled & {"require-txt-values", "forbid-txt-non-printable-ascii"}
@@ -119,15 +120,12 @@ def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldErr
     try:
         encode_bodies(spec)
     except ValueError as error:
-        yield FieldError(
-            f"spec.{spec.type.field}", f"values that cannot be encoded: {error}", f"valid {spec.type} record data"
-        )
+        yield FieldError(f"spec.{field}", f"values that cannot be encoded: {error}", f"valid {spec.type} record data")
 
 
 def _dump_records(claim: RecordSet) -> dict[str, Any]:
-    bodies = {item.field: getattr(claim.spec, item.field) for item in RecordType}
-    present = {name: body.dump() for name, body in bodies.items() if body is not None}
-    return {"type": claim.spec.type.value, "name": claim.spec.name, **present}
+    fields = {"type", "name", *present_body_fields(claim.spec)}
+    return claim.spec.model_dump(mode="json", by_alias=True, exclude_none=True, include=fields)
 
 
 def _result_from_errors(errors: list[FieldError]) -> ConditionResult:

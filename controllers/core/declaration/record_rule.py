@@ -72,11 +72,13 @@ def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) ->
 
 def _check_type_supported(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     for contract in contracts_of(inputs):
-        supported = contract.version.record_set.supported_types
-        if claim.spec.type not in supported:
+        if errors := list(contract.validate_rdata(claim.spec.type, Field("spec.rdata", claim.spec.rdata))):
+            return condition_false(Reason.INVALID_PROVIDER, f"{format_errors(errors)}.")
+        declared = contract.version.record_set
+        if not declared.supports(claim.spec.type):
             return condition_false(
                 Reason.INVALID_PROVIDER,
-                f'spec.type: must be a type that {contract.label} supports ({", ".join(supported)}), got "{claim.spec.type}".',
+                f'spec.type: must be a type that {contract.label} supports ({declared.type_names}), got "{claim.spec.type}".',
             )
     return ACCEPTED
 

@@ -106,10 +106,17 @@ class Contract:
 
     def validate_type(self, record_type: Field) -> Iterator[FieldError]:
         """Reject a record type that this version does not support."""
-        supported = [supported_type.value for supported_type in self.version.record_set.supported_types]
-        if record_type.text in list(RecordType) and record_type.text not in supported:
-            allowed = f"a type that {self.label} supports ({', '.join(supported)})"
+        declared, kind = self.version.record_set, RecordType.parse(record_type.text)
+        if kind is not None and not declared.supports(kind):
+            allowed = f"a type that {self.label} supports ({declared.type_names})"
             yield record_type.error(allowed, FieldErrorType.NOT_SUPPORTED)
+
+    def validate_rdata(self, record_type: str, rdata: Field) -> Iterator[FieldError]:
+        """Reject `rdata` for a type of which this version supports only the typed body."""
+        declared = self.version.record_set
+        if rdata.present and declared.supports(record_type) and not declared.supports_rdata(record_type):
+            allowed = f"spec.{record_type.lower()} instead; {self.label} does not support rdata for {record_type}"
+            yield rdata.error(allowed, FieldErrorType.FORBIDDEN)
 
     def validate_payload(
         self, target: ClaimKind, name: str, spec: Field, *, required: bool = False

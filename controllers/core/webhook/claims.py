@@ -45,7 +45,17 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
-from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, RecordType, validate_body, validate_owner_field, validate_size
+from zonemodel.records import (
+    EXPECTED_OWNER,
+    EXPECTED_TYPE,
+    MAX_LISTED_TYPES,
+    MAX_TTL_S,
+    RecordType,
+    validate_body,
+    validate_owner_field,
+    validate_size,
+    validate_type,
+)
 from zonemodel.records.model import (
     EXPECTED_HOST,
     CoreValidation,
@@ -361,13 +371,13 @@ def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:
 
 
 def _validate_types(types: Field) -> Iterator[FieldError]:
-    errors = list(require_list(types, f"a list with at least one of {', '.join(RecordType)}", len(RecordType)))
+    errors = list(require_list(types, "a list with at least one record type", MAX_LISTED_TYPES))
     yield from errors
     if errors:
         return
     items = list(types.items())
     for item in items:
-        yield from validate_enum(item, list(RecordType))
+        yield from validate_type(item)
     yield from validate_unique(items, lambda item: item.text, "type")
 
 
@@ -414,6 +424,7 @@ def validate_record_set(
     errors += validate_resolution(spec, resolution)
     if contract:
         errors += contract.validate_type(spec.child("type"))
+        errors += contract.validate_rdata(spec.child("type").text or "", spec.child("rdata"))
         errors += contract.validate_payload(ClaimKind.RECORD_SET, "options", spec)
         errors += contract.validate_payload(ClaimKind.RECORD_SET, "adoption", spec)
     toggles = rules.evaluate_toggles()
@@ -428,9 +439,9 @@ def validate_record_set(
 def _require_record_identity(spec: Field) -> Iterator[FieldError]:
     yield from validate_reference(spec.child("zoneRef"), "a Zone reference")
     yield from require_provider(spec)
-    yield from require_string(spec.child("type"), f"one of {', '.join(RecordType)}")
+    yield from require_string(spec.child("type"), EXPECTED_TYPE)
     if spec.child("type").text:
-        yield from validate_enum(spec.child("type"), list(RecordType))
+        yield from validate_type(spec.child("type"))
     yield from require_string(spec.child("name"), EXPECTED_OWNER)
 
 

@@ -26,7 +26,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.records import RecordType
+from zonemodel.records import ALL_TYPES, CORE_TYPES, MAX_LISTED_TYPES, validate_type
 
 MAX_VERSIONS: Final = 16
 MAX_PROVIDER_CHARS: Final = 2 * MAX_VERSION_CHARS
@@ -85,6 +85,7 @@ def _require_bool(flag: Field) -> Iterator[FieldError]:
 
 def _validate_version(version: Field, label: str) -> Iterator[FieldError]:
     yield from _validate_supported_types(version.at("recordSet.supportedTypes"))
+    yield from _validate_extended_types(version.at("recordSet.extendedTypes"))
     yield from _validate_reasons(version, ClaimKind.ZONE)
     yield from _validate_reasons(version, ClaimKind.RECORD_SET)
     yield from _validate_identity(version.child("identity"))
@@ -93,13 +94,24 @@ def _validate_version(version: Field, label: str) -> Iterator[FieldError]:
 
 
 def _validate_supported_types(types: Field) -> Iterator[FieldError]:
-    errors = list(require_list(types, f"a list with at least one of {', '.join(RecordType)}", len(RecordType)))
+    errors = list(require_list(types, f"a list with at least one of {', '.join(CORE_TYPES)}", len(CORE_TYPES)))
     yield from errors
     if types.size == 0:
         return
-    items = list(types.items())[: len(RecordType) + 1]
+    items = list(types.items())[: len(CORE_TYPES) + 1]
     for item in items:
-        yield from validate_enum(item, list(RecordType))
+        yield from validate_enum(item, list(CORE_TYPES))
+    yield from validate_unique(items, lambda item: item.text, "type")
+
+
+def _validate_extended_types(types: Field) -> Iterator[FieldError]:
+    if not types.present or types.value == []:
+        return
+    yield from require_list(types, "a list of record types", MAX_LISTED_TYPES)
+    items = list(types.items())[:MAX_LISTED_TYPES]
+    for item in items:
+        if item.text != ALL_TYPES:
+            yield from validate_type(item)
     yield from validate_unique(items, lambda item: item.text, "type")
 
 

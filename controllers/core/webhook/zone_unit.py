@@ -53,7 +53,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, RecordType, validate_body, validate_owner_field
+from zonemodel.records import EXPECTED_OWNER, MAX_TTL_S, validate_body, validate_owner_field, validate_type
 from zonemodel.records.model import ToggleState, require_host
 
 MAX_GENERATION: Final = 2**63 - 1
@@ -332,8 +332,7 @@ def _validate_item(item: Field, previous: Any, contract: Contract | None) -> Ite
     name, kind = item.child("name"), item.child("type")
     yield from require_string(name, "a name relative to the zone")
     yield from validate_owner_field(name, kind.text)
-    if kind.value not in list(RecordType):
-        yield kind.error(f"one of {', '.join(RecordType)}", FieldErrorType.NOT_SUPPORTED)
+    yield from validate_type(kind)
     if item.child("ttl").present:
         yield from require_integer(item.child("ttl"), 1, MAX_TTL_S)
     yield from validate_body(item, lambda _: ToggleState.UNKNOWN)

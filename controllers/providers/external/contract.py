@@ -29,7 +29,7 @@ from controllers.providers.external.config import BINDING
 from controllers.providers.external.parameters import ATOMIC, Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.model import Model
-from zonemodel.records import RecordType
+from zonemodel.records import ALL_TYPES, CORE_TYPES
 
 convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 
@@ -87,7 +87,8 @@ def provider_manifest() -> dict[str, Any]:
             )
         ),
         record_set=RecordSetContract(
-            supported_types=tuple(RecordType),
+            supported_types=CORE_TYPES,
+            extended_types=(ALL_TYPES,),
             schemas=RecordSetSchemas(
                 options=empty_payload_schema("Must be empty. The external provider has no RecordSet options."),
                 adoption=empty_payload_schema("Must be empty. The external provider does not adopt records."),

@@ -18,6 +18,7 @@ from controllers.api.provider import (
     RecordSetSchemas,
     RecordWithdrawalContract,
     RecordWithdrawalSchemas,
+    ValidationToggle,
     ZoneClassContract,
     ZoneClassSchemas,
     ZoneContract,
@@ -31,7 +32,7 @@ from controllers.providers.hosted.parameters import Parameters
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model
-from zonemodel.records import RecordType
+from zonemodel.records import ALL_TYPES, CORE_TYPES
 
 HOSTED_ZONE: Final = KindDefinition(
     HOSTED_ZONES,
@@ -81,7 +82,9 @@ def provider_manifest() -> dict[str, Any]:
             )
         ),
         record_set=RecordSetContract(
-            supported_types=tuple(RecordType),
+            supported_types=CORE_TYPES,
+            extended_types=(ALL_TYPES,),
+            disable_validations=(ValidationToggle(name="forbid-txt-non-printable-ascii", when="true"),),
             schemas=RecordSetSchemas(
                 options=empty_payload_schema("Must be empty. The hosted provider has no RecordSet options."),
                 adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt records."),

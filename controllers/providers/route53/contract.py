@@ -52,7 +52,7 @@ from controllers.providers.shared.api import VERSION, CreationPolicy, DeletionPo
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
-from zonemodel.records import RecordType
+from zonemodel.records import CORE_TYPES, RecordType
 
 PARAMETERS_PATH: Final = "spec.parameters"
 MAX_TAGS: Final = 45
@@ -414,7 +414,7 @@ ENDPOINT: Final = EndpointConversion(ProviderBinding.for_provider(PROVIDER_NAME)
 
 _DESCRIPTION: Final = "Public hosted zones and record sets in Amazon Route 53."
 _HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
-_NON_ALIAS_FIELDS: Final = ("ttl", *(each.field for each in RecordType))
+_NON_ALIAS_FIELDS: Final = ("ttl", *(each.field for each in CORE_TYPES))
 
 RECORD_SET_RULES: Final = (
     ValidationRule(

@@ -139,7 +139,7 @@ def _diff_entries(plan: ItemPlan, policy: RecordSetPolicy) -> EntryDiff:
         return policy.release_entries()
     if plan.condition is not None or plan.item.desired is None or policy.deleting:
         return EntryDiff()
-    return policy.diff_entries(members_of(plan.item.source), in_sync=not plan.change)
+    return policy.diff_entries(members_of(plan.item.source.type, plan.item.source), in_sync=not plan.change)
 
 
 def _desired_keys(plans: Iterable[ItemPlan]) -> DesiredKeys:

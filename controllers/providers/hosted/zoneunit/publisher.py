@@ -22,13 +22,13 @@ from controllers.providers.hosted.parameters import ZoneHeader, in_zone_name_ser
 from controllers.providers.hosted.zoneunit.snapshot import (
     DesiredRecordSets,
     PagePlan,
-    RecordKey,
     SnapshotContent,
     SnapshotEntries,
     SnapshotEntry,
     SnapshotHistory,
     SnapshotLayout,
     ZoneCache,
+    aliasing_keys,
     build_layout,
     desired_entries,
     infer_page_count,
@@ -50,7 +50,6 @@ from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound,
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, ServerState, Source
-from zonemodel.records import RecordType
 from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial
 
 
@@ -261,8 +260,8 @@ class SnapshotPublisher:
         content = state.get_content(items, history.entries or {}, frozen, hosts)
         if decision.header is None:
             return PublishResult(view.manifest, content, decision.programmed)
-        # A CNAME that was published before the ZoneClass added a name server at its name takes precedence.
-        aliases = {owner for owner in hosts if RecordKey(owner, RecordType.CNAME) in content.entries}
+        # An alias that was published before the ZoneClass added a name server at its name takes precedence.
+        aliases = {owner for owner in hosts if any(key in content.entries for key in aliasing_keys(owner))}
         layout = self._build_layout(view, without_addresses(decision.header, aliases), content.entries, state)
         started = self._clock()
         wait_s = state.debouncer.wait_s(started)

@@ -17,8 +17,8 @@ from controllers.providers.shared.view import ItemCache
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import HostedRecordSet
 from zonemodel.model import encode_canonical
-from zonemodel.name import Fqdn, OwnerName, to_wire, validate_name_length
-from zonemodel.records import RecordType, encode_bodies
+from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, to_wire, validate_name_length
+from zonemodel.records import RecordType, body_field, encode_bodies
 from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
 from zonemodel.snapshot import page_count_for, page_name, paginate, record_sets_digest, snapshot_digest
 
@@ -65,20 +65,19 @@ DesiredRecordSets = tuple[DesiredRecordSet, ...]
 def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     """Convert and validate a ZoneUnit item, since one invalid entry would make servers reject the whole snapshot."""
     record_key = RecordKey(source.name, source.type)
-    body = getattr(source, source.type.field)
+    body_key = body_field(source.type, source)
+    body = getattr(source, body_key)
     if body is None:
-        return DesiredRecordSet(source, source.key, record_key, None, f"{source.type.field} is missing")
+        return DesiredRecordSet(source, source.key, record_key, None, f"{body_key} is missing")
     ttl = DEFAULT_TTL_S if source.ttl is None else source.ttl
-    record = HostedRecordSet.model_validate(
-        {"name": source.name, "type": source.type, "ttl": ttl, source.type.field: body}
-    )
+    record = HostedRecordSet.model_validate({"name": source.name, "type": source.type, "ttl": ttl, body_key: body})
     try:
         to_wire(source.name.removeprefix("@"))
         octets = answer_octets(encode_bodies(record))
     except ValueError as error:
-        return DesiredRecordSet(source, source.key, record_key, None, f"{source.type.field}: {error}")
+        return DesiredRecordSet(source, source.key, record_key, None, f"{body_key}: {error}")
     if octets > MAX_ANSWER_OCTETS:
-        message = f"{source.type.field}: must fit in {MAX_ANSWER_OCTETS} octets of a DNS message, got {octets}"
+        message = f"{body_key}: must fit in {MAX_ANSWER_OCTETS} octets of a DNS message, got {octets}"
         return DesiredRecordSet(source, source.key, record_key, None, message)
     if name_error := validate_name_length(OwnerName(source.name), domain):
         return DesiredRecordSet(source, source.key, record_key, None, name_error)
@@ -168,7 +167,14 @@ def _is_blocked(item: DesiredRecordSet, hosts: NameServerHosts) -> bool:
 
 def _is_cname_at_name_server(item: DesiredRecordSet, hosts: NameServerHosts) -> bool:
     """Return whether the item makes a name server's name an alias, which RFC 2181 section 10.3 forbids."""
-    return item.record_key.type is RecordType.CNAME and item.record_key.name in hosts
+    key = item.record_key
+    return key.type in (RecordType.CNAME, RecordType.DNAME) and any(key in aliasing_keys(host) for host in hosts)
+
+
+def aliasing_keys(name: str) -> list[RecordKey]:
+    """Return the record sets that would make a name an alias: a CNAME at the name, or a DNAME above it."""
+    above = () if name == APEX else (*ancestors(name), APEX)
+    return [RecordKey(name, RecordType.CNAME), *(RecordKey(each, RecordType.DNAME) for each in above)]
 
 
 def _active_items(parts: Iterable[DesiredRecordSets]) -> Iterator[DesiredRecordSet]:

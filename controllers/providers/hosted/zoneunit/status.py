@@ -127,7 +127,7 @@ DUPLICATE: Final = ItemResult(
     condition_false(Reason.PROVIDER_CONFLICT, "Another RecordSet of the zone has the same name and type.")
 )
 CNAME_AT_NAME_SERVER: Final = invalid_item_result(
-    "name: must not be a CNAME because the ZoneClass uses this name for a name server (RFC 2181 section 10.3)"
+    "name: must not be a CNAME at, or a DNAME above, a name that the ZoneClass uses for a name server (RFC 2181 section 10.3)"
 )
 DELETED: Final = ItemResult(PENDING, deleted=True)
 

@@ -26,7 +26,7 @@ from controllers.providers.route53.zoneclass.rules import ResolvedZoneClass
 from controllers.providers.route53.zoneunit.batch import RejectionBackoff
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.records import RecordType, present_body_types
+from zonemodel.records import RecordType, present_body_fields
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +89,7 @@ def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Re
         return _to_value_record(source, key)
     if source.type not in {RecordType.A, RecordType.AAAA}:
         raise ValueError(f"options.alias: requires type A or AAAA, got {source.type}")
-    for name in (*(each.field for each in present_body_types(source)), *(("ttl",) if source.ttl is not None else ())):
+    for name in (*present_body_fields(source), *(("ttl",) if source.ttl is not None else ())):
         raise ValueError(f"{name}: must not be set with options.alias")
     try:
         return build_alias_record(

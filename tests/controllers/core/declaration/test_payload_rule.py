@@ -224,7 +224,7 @@ def test_unparsable_update_keeps_records_and_allows_deletion() -> None:
     assert items(compose(inputs(gone, units=stored)))[www.key].deletion_requested
 
 
-@pytest.mark.parametrize("spec", [{"type": "SRV"}, {"ttl": 60, "provider": "hosted"}])
+@pytest.mark.parametrize("spec", [{"type": "SOA"}, {"ttl": 60, "provider": "hosted"}])
 def test_parsing_fails_for_invalid_type_or_provider(spec: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="RecordSetSpec"):
         record_set("a", **spec)

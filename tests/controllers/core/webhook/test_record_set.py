@@ -50,7 +50,7 @@ INVALID_CASES: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
     ("require spec.provider.name", "A", {"spec.provider.name": ""}, {("spec.provider.name", "REQUIRED")}),
     ("require spec.provider.version", "A", {"spec.provider.version": ABSENT}, {("spec.provider.version", "REQUIRED")}),
     ("require spec.type", "A", {"spec.type": ABSENT}, {("spec.type", "REQUIRED")}),
-    ("unknown type", "A", {"spec.type": "SRV"}, {("spec.type", "NOT_SUPPORTED")}),
+    ("unknown type", "A", {"spec.type": "SOA"}, {("spec.type", "NOT_SUPPORTED")}),
     ("require spec.name", "A", {"spec.name": ABSENT}, {("spec.name", "REQUIRED")}),
     ("spec.name is not empty", "A", {"spec.name": ""}, {("spec.name", "REQUIRED")}),
     ("spec.options by schema: type", "A", {"spec.options": {"raw": "yes"}}, {("spec.options.raw", "TYPE_INVALID")}),

@@ -39,7 +39,7 @@ INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("item: key", {f"{ITEM}.recordSetName": ""}, {(f"{AT}.recordSetName", "REQUIRED")}),
     ("item: generation", {f"{ITEM}.observedGeneration": ABSENT}, {(f"{AT}.observedGeneration", "REQUIRED")}),
     ("item: name", {f"{ITEM}.name": "WWW"}, {(f"{AT}.name", "INVALID")}),
-    ("item: type", {f"{ITEM}.type": "SRV"}, {(f"{AT}.type", "NOT_SUPPORTED")}),
+    ("item: type", {f"{ITEM}.type": "SOA"}, {(f"{AT}.type", "NOT_SUPPORTED")}),
     ("item: ttl", {f"{ITEM}.ttl": 0}, {(f"{AT}.ttl", "INVALID")}),
     ("item: body", {f"{ITEM}.a.addresses": ["x"]}, {(f"{AT}.a.addresses[0]", "INVALID")}),
     ("item: another body", {f"{ITEM}.txt": {"values": ["x"]}}, {(f"{AT}.txt", "FORBIDDEN")}),

@@ -1,0 +1,180 @@
+"""Record data in presentation format (RFC 1035 section 5.1, RFC 3597), for any type."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+import dns.name
+import dns.rdata
+import dns.rdataclass
+import dns.rdatatype
+import dns.tokenizer
+import dns.wire
+
+from zonemodel import rdtype
+from zonemodel.field import Field, FieldError, FieldErrorType, truncate, validate_unique
+from zonemodel.records.model import RecordModel, ToggleLookup, ToggleState, absolute_name, validate_list
+from zonemodel.zonefile import legacy_types
+
+MAX_TEXT_CHARS: Final = 8 * 65535
+"""Bounds the parsing work for one record set. An escaped octet takes four characters."""
+
+_TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|\S)++')
+_SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|[^"\\;\n])*+')
+_NAME_COUNTS: Final = {rdtype.MB: 1, rdtype.MG: 1, rdtype.MR: 1, rdtype.MINFO: 2}
+"""Types that consist of compressible names, which dnspython treats as opaque data."""
+
+
+def parse_rdata(code: int, text: str, origin: dns.name.Name | None = None) -> bytes:
+    """Convert one record to wire format. Names must be absolute unless `origin` is given. Raises ValueError."""
+    if not _SINGLE_RECORD.fullmatch(text):
+        raise ValueError("it must be one line with balanced quotes and no unquoted semicolon")
+    if not text.isascii() and code != rdtype.TXT:
+        raise ValueError("non-ASCII octets must be escaped")
+    try:
+        tokens = dns.tokenizer.Tokenizer(text)
+        wire = legacy_types.parse_rdata(code, tokens, origin)
+        if wire is None:
+            kind = dns.rdatatype.RdataType.make(code)
+            wire = dns.rdata.from_text(dns.rdataclass.IN, kind, tokens, origin, relativize=False).to_wire() or b""
+    except dns.name.NeedAbsoluteNameOrOrigin as error:
+        raise ValueError("names must end with a dot") from error
+    except Exception as error:  # dnspython also raises struct.error and others for out-of-range fields.
+        raise ValueError(str(error)) from error
+    load_rdata(code, wire)
+    return wire
+
+
+def load_rdata(code: int, wire: bytes) -> Any:
+    """Return the dnspython record for uncompressed rdata. Raises ValueError if it is malformed."""
+    try:
+        record = dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.RdataType.make(code), wire, 0, len(wire))
+        record.to_text()
+        parser = dns.wire.Parser(wire)
+        names = [parser.get_name().to_wire() or b"" for _ in range(_NAME_COUNTS.get(code, 0))]
+        encoded = b"".join(names) or record.to_wire()
+    except Exception as error:  # See parse_rdata.
+        raise ValueError(str(error)) from error
+    if encoded != wire:
+        raise ValueError("the data is compressed or has extra octets")
+    return record
+
+
+def format_rdata(code: int, wire: bytes) -> str:
+    """Format rdata, using the generic syntax if the type's own syntax does not round-trip."""
+    with suppress(ValueError):
+        text: str = load_rdata(code, wire).to_text(chunksize=0).strip()
+        if text and parse_rdata(code, text) == wire:
+            return text
+    return f"\\# {len(wire)} {wire.hex()}".rstrip()
+
+
+def canonical_rdata(code: int, wire: bytes) -> bytes:
+    """Lowercase the names in rdata, so that equivalent records are equal. Raises ValueError if it is malformed."""
+    record = load_rdata(code, wire)
+    if code in (rdtype.SVCB, rdtype.HTTPS):
+        record = record.replace(target=record.target.canonicalize())
+    return wire.lower() if code in _NAME_COUNTS else bytes(record.to_digestable())
+
+
+def split_fields(layout: str, text: str) -> list[int | str]:
+    """Split presentation format into JSON values. Raises ValueError if they cannot represent it.
+
+    `layout` has one letter per field: `i` for an integer, `n` for a name, `q` for a quoted string and `r` for the rest.
+    """
+    tokens = iter(_TOKEN.findall(text))
+    values: list[int | str] = []
+    for kind in layout:
+        token = " ".join(tokens) if kind == "r" else next(tokens, "")
+        if kind == "n":
+            token = token.removesuffix(".") or "."
+        elif kind == "q":
+            token = re.sub(r"\\(.)", r"\1", token[1:-1])
+        values.append(int(token) if kind == "i" else token)
+    if join_fields(layout, values) != text:
+        raise ValueError("strings must be printable ASCII")
+    return values
+
+
+def join_fields(layout: str, values: Iterable[Any]) -> str:
+    """Build presentation format; the inverse of `split_fields`."""
+    return " ".join([_FORMATTERS[kind](value) for kind, value in zip(layout, values, strict=True)]).strip()
+
+
+_FORMATTERS: Final[dict[str, Callable[[Any], str]]] = {
+    "i": lambda number: str(int(number)),
+    "n": lambda name: absolute_name(str(name)),
+    "q": lambda text: '"{}"'.format(re.sub(r'["\\]', r"\\\g<0>", text or "")),
+    "r": lambda text: str(text or ""),
+}
+
+
+def validate_records(records: Field, code: int, to_text: Callable[[Field], str]) -> Iterator[FieldError]:
+    """Require the items of a list to be distinct, well-formed records."""
+    items = list(records.items())
+    texts = [to_text(item) for item in items]
+    if sum(map(len, texts)) > MAX_TEXT_CHARS:
+        yield records.error("a record set that fits in a DNS message", FieldErrorType.TOO_LONG)
+        return
+    parsed = {}
+    for item, text in zip(items, texts, strict=True):
+        try:
+            parsed[item.path] = canonical_rdata(code, parse_rdata(code, text))
+        except ValueError as error:
+            kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(code))
+            yield item.error(f"valid {kind} record data ({truncate(ascii(str(error))[1:-1], 120)})")
+    yield from validate_unique(items, lambda item: parsed.get(item.path), "record")
+
+
+def validate_rdata(rdata: Field, code: int) -> Iterator[FieldError]:
+    """Validate the `rdata` field of a record set."""
+    errors = list(validate_list(rdata, ToggleState.ON, "a non-empty list of records in zone file syntax"))
+    errors = errors or [item.error("a record in zone file syntax") for item in rdata.items() if not item.text]
+    yield from errors or validate_records(rdata, code, lambda item: item.text or "")
+    if code == rdtype.DNAME and rdata.size > 1:
+        yield rdata.error("exactly one DNAME record (RFC 6672 section 2.4)", FieldErrorType.TOO_MANY)
+
+
+class RdataModel(RecordModel[Any, bytes]):
+    """A type whose body is the `rdata` list. Values are rdata, and the text form is the presentation format."""
+
+    allows_underscore = True
+
+    def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
+        return validate_rdata(record.child("rdata"), self.code)
+
+    def values(self, body: Any) -> Sequence[bytes]:
+        return [parse_rdata(self.code, text) for text in body]
+
+    def build_body(self, values: Sequence[bytes]) -> Any:
+        return [format_rdata(self.code, value) for value in values]
+
+    def to_rdata(self, value: bytes) -> bytes:
+        return value
+
+    def from_rdata(self, rdata: bytes) -> bytes:
+        return rdata
+
+    def to_text(self, value: bytes) -> str:
+        return format_rdata(self.code, canonical_rdata(self.code, value))
+
+    def from_text(self, text: str) -> bytes:
+        return parse_rdata(self.code, text, dns.name.root)
+
+    def normalize_text(self, text: str) -> str:
+        try:
+            return self.to_text(self.from_text(text))
+        except ValueError:
+            return text
+
+    def canonical_text(self, record: Any) -> str:
+        try:
+            return self.to_text(record.to_wire())
+        except ValueError:
+            return format_rdata(self.code, record.to_wire())
+
+    def zone_file_text(self, canonical: str) -> str:
+        return canonical
