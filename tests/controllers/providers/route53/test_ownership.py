@@ -138,7 +138,7 @@ async def test_new_cluster_recovers_only_its_own_record_sets(tmp_path: Path, aws
             await env.delete(RECORD_SETS, name)
         for name in ("theirs", "unowned", *(each["metadata"]["name"] for each in RECORDS)):
             await env.wait_for_deletion(RECORD_SETS, name)
-        assert list(user_records(env)) == [(f"unowned.{DOMAIN}.", "A"), (f"theirs.{DOMAIN}.", "A")]
+        assert list(user_records(env)) == [(f"theirs.{DOMAIN}.", "A"), (f"unowned.{DOMAIN}.", "A")]
     assert await owned_names(aws) == set()
 
 
@@ -246,6 +246,6 @@ async def test_ownership_show_command_reads_hosted_zone(
     args = ("ownership", "show", "--route53", env.zone.id, "--claims")
     output = await asyncio.to_thread(Cli({}).ok, *args)
     assert output.splitlines()[-1].split() == [f"www.{DOMAIN}", "A", "team", "192.0.2.1"]
-    assert "is example.test" in await asyncio.to_thread(partial(Cli({}).fails, *args, "--zone", "a.test", code=2))
+    assert "zone example.test" in await asyncio.to_thread(partial(Cli({}).fails, *args, "--zone", "a.test", code=2))
     absent = ("ownership", "verify", "--route53", "Z0")
     assert await asyncio.to_thread(Cli({}).fails, *absent)
