@@ -255,7 +255,7 @@ async def test_record_set_condition_hides_identity_details(env: Harness) -> None
         await env.apply(a("www"))
         found = await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderIdentityNotReady")
         assert "assumeRoleChain" not in found["message"]
-        assert "Step" not in found["role"]
+        assert "role" not in found["message"]
     await env.wait_until_programmed(RECORD_SETS, "www")
 
 
