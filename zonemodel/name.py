@@ -21,7 +21,11 @@ MAX_LABEL_OCTETS: Final = 63
 MAX_NAME_OCTETS: Final = 255
 
 _LDH = re.compile(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?\Z")
-_UNDERSCORED = re.compile(r"_?[a-z0-9](?:[a-z0-9-]*[a-z0-9])?\Z")
+LABEL_PATTERN: Final = "([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+)"
+"""A label of any owner, target or zone name. The second form is a classless reverse delegation (RFC 2317)."""
+NAME_PATTERN: Final = f"{LABEL_PATTERN}([.]{LABEL_PATTERN})*"
+_LABEL = re.compile(rf"{LABEL_PATTERN}\Z")
+_LABEL_SYNTAX: Final = "[a-z0-9_-] or the RFC 2317 form 0/25"
 
 
 def owner_fqdn(owner: OwnerName, domain: Fqdn) -> Fqdn:
@@ -96,25 +100,26 @@ def from_labels(labels: list[bytes]) -> WireName:
     return WireName(b"".join(bytes((len(label),)) + label for label in labels) + b"\0")
 
 
+def validate_host_name(text: str) -> str | None:
+    """Return an error message if `text` is not a canonical host name (RFC 1123 section 2.1)."""
+    return _validate_spelling(text) or _validate_labels(text, _LDH, "[a-z0-9-]")
+
+
 def validate_domain_name(text: str) -> str | None:
-    """Return an error message if `text` is not a canonical host or zone name."""
-    return _validate_labels(text, _LDH, "[a-z0-9-]")
+    """Return an error message if `text` is not a canonical zone or target name."""
+    if "/" in text.rpartition(".")[2]:
+        return "must not have a slash in its last label"
+    return _validate_spelling(text) or _validate_labels(text, _LABEL, _LABEL_SYNTAX)
 
 
-def validate_target_name(text: str) -> str | None:
-    """Validate a CNAME target, whose labels may also start with an underscore (RFC 8552)."""
-    return _validate_labels(text, _UNDERSCORED, "[a-z0-9-], optionally with a leading underscore")
-
-
-def validate_owner_name(text: str, *, allow_underscore: bool) -> str | None:
+def validate_owner_name(text: str, domain: str | None = None) -> str | None:
     """Return an error message if `text` is not `@` or a relative name with an optional leading wildcard.
 
-    `allow_underscore` permits labels that start with an underscore (RFC 8552).
+    `domain` is the zone's name, which is removed from the suggested correction of an absolute name.
     """
     if text in {"@", "*"}:
         return None
-    rest = text[2:] if text.startswith("*.") else text
-    return validate_target_name(rest) if allow_underscore else validate_domain_name(rest)
+    return _validate_spelling(text, domain) or _validate_labels(text.removeprefix("*."), _LABEL, _LABEL_SYNTAX)
 
 
 def validate_name_length(owner: OwnerName, domain: Fqdn) -> str | None:
@@ -126,15 +131,21 @@ def validate_name_length(owner: OwnerName, domain: Fqdn) -> str | None:
     return None
 
 
-def _validate_labels(text: str, pattern: re.Pattern[str], allowed: str) -> str | None:
-    if not text:
-        return "must not be empty"
+def _validate_spelling(text: str, domain: str | None = None) -> str | None:
     if not text.isascii():
         return "must be ASCII; write an internationalised name in its xn-- form (RFC 5890)"
-    if text != text.lower():
-        return "must be lowercase"
-    if text.endswith("."):
-        return "must not end in a dot"
+    corrected = text.lower().rstrip(".")
+    if not corrected:
+        return "must not be empty"
+    if corrected == text:
+        return None
+    problem = "must be lowercase" if text != text.lower() else "must not end in a dot"
+    if domain is not None:
+        corrected = relative_to(Fqdn(corrected), Fqdn(domain)) or corrected
+    return f'{problem} (use "{corrected}")' if len(text) < MAX_NAME_OCTETS and text.isprintable() else problem
+
+
+def _validate_labels(text: str, pattern: re.Pattern[str], allowed: str) -> str | None:
     for label in text.split("."):
         if not label:
             return "must not contain an empty label"

@@ -237,7 +237,7 @@ def _description(entry: RegistryEntry) -> str:
 def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> str | None:
     spec = Field("spec", {"type": record_type.value, "name": owner, record_type.field: fields})
     validators: tuple[Callable[[], Any], ...] = (
-        lambda: validate_owner_field(spec.child("name"), record_type),
+        lambda: validate_owner_field(spec.child("name")),
         lambda: validate_body(spec, lambda validation: ToggleState.ON),
     )
     return next((str(problem) for validator in validators for problem in validator()), None)

@@ -36,10 +36,10 @@ _WILDCARD_LABEL: Final = "wildcard"
 
 
 def zone_object_name(domain: Fqdn) -> str:
-    """Return the domain as a Zone name, adding a digest if it is too long or has a reserved suffix."""
-    if len(domain) <= MAX_ZONE_NAME and not _ZONE_UNIT_PART_SUFFIX.search(domain):
+    """Return the domain as a Zone name, adding a digest if it is not a valid one."""
+    if is_subdomain(domain) and len(domain) <= MAX_ZONE_NAME and not _ZONE_UNIT_PART_SUFFIX.search(domain):
         return domain
-    return f"{_truncate(domain, MAX_ZONE_NAME - _DIGEST_DIGITS - 1)}-{_digest(domain)}"
+    return f"{_truncate(_sanitize(domain), MAX_ZONE_NAME - _DIGEST_DIGITS - 1)}-{_digest(domain)}"
 
 
 def record_set_object_name(zone_name: str, owner: OwnerName, record_type: RecordType) -> str:
@@ -63,7 +63,12 @@ def _readable_name(owner: OwnerName) -> str:
     labels = owner.split(".")
     if labels[0] == "*":
         labels[0] = _WILDCARD_LABEL
-    return ".".join(label.removeprefix("_") for label in labels)
+    return _sanitize(".".join(labels))
+
+
+def _sanitize(name: str) -> str:
+    """Replace the characters that DNS names allow but object names do not."""
+    return ".".join(re.sub("[_/]", "-", label).strip("-") or "x" for label in name.split("."))
 
 
 def _is_reversible(owner: OwnerName, readable: str) -> bool:

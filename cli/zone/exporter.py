@@ -151,7 +151,7 @@ def _validate_spec(spec: Field, domain: Fqdn) -> Iterator[FieldError]:
     """Apply the admission rules, except the TXT character check, which some Providers disable."""
     name, kind = spec.child("name"), spec.child("type")
     yield from require_string(name, "a name relative to the zone")
-    yield from validate_owner_field(name, kind.text)
+    yield from validate_owner_field(name)
     yield from validate_type(kind)
     yield from require_integer(spec.child("ttl"), 1, MAX_TTL_S)
     yield from validate_body(spec, _validation_toggle)

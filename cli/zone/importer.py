@@ -190,7 +190,7 @@ def _convert_rrset(rrset: RRset, owner: OwnerName, occlusions: OcclusionIndex) -
 def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> Iterator[FieldError]:
     """Apply the admission rules with every core validation enabled."""
     spec = Field("spec", {"type": record_type.value, "name": owner, record_type.field: fields})
-    yield from validate_owner_field(spec.child("name"), record_type)
+    yield from validate_owner_field(spec.child("name"))
     yield from validate_body(spec, lambda validation: ToggleState.ON)
 
 

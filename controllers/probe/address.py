@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
-from zonemodel.name import Fqdn, validate_domain_name
+from zonemodel.name import Fqdn, validate_host_name
 
 DNS_PORT: Final = 53
 ADDRESS_SYNTAX: Final = "an IP address or hostname with an optional :port (for IPv6, [address]:port)"
@@ -46,7 +46,7 @@ def parse_server(text: str, default_port: int | None = None) -> Address | Server
     except ValueError:
         pass
     name = host.removesuffix(".")
-    if text.startswith("[") or validate_domain_name(name) is not None or name.rpartition(".")[2].isdecimal():
+    if text.startswith("[") or validate_host_name(name) is not None or name.rpartition(".")[2].isdecimal():
         raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}")
     return ServerName(Fqdn(name), port if port is not None else default_port)
 

@@ -104,8 +104,6 @@ spec:
       - rule: '!(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied) || (has(self.spec.options)
           && has(self.spec.options.ttl))'
         message: 'spec.options.proxied: requires options.ttl: Auto'
-      - rule: '!has(self.spec.mx) || self.spec.mx.records.all(each, each.exchange != ''.'')'
-        message: 'spec.mx.records: Cloudflare does not support null MX records (".")'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(each, !each.lowerAscii().startsWith(''cf-''))'
         message: 'spec.options.tags: the prefix cf- is reserved by Cloudflare'
       - rule: '!has(self.spec.options) || !has(self.spec.options.tags) || self.spec.options.tags.all(one, self.spec.options.tags.filter(other,

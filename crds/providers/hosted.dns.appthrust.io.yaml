@@ -80,7 +80,7 @@ spec:
                   rname:
                     type: string
                     description: Administrator's mailbox, written as a domain name. Defaults to hostmaster.<zone>.
-                    pattern: ^_?[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?([.]_?[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$
+                    pattern: ^([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+)([.]([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+))*$
                   minimum:
                     type: integer
                     description: Alias for negativeTTL. Set only one of the two.
@@ -102,7 +102,7 @@ spec:
                     items:
                       type: string
                       description: An address, a prefix without host bits, or key:<name>.
-                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)(/[0-9.]{1,15})?|key:[a-z0-9_.-]+)$
+                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)(/[0-9.]{1,15})?|key:[a-z0-9_./-]+)$
                   notify:
                     type: array
                     description: Addresses, with an optional port, that are sent a NOTIFY after each change (RFC 1996).

@@ -173,7 +173,7 @@ def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
         ("hidden.child", "A"): SkipReason.OCCLUDED,
         ("deeper.hidden.child", "NS"): SkipReason.OCCLUDED,
         ("under.old", "A"): SkipReason.OCCLUDED,
-        ("_host", "A"): SkipReason.NAME,
+        ("host-", "A"): SkipReason.NAME,
         ("sub.*", "TXT"): SkipReason.NAME,
         ("dotted\\.label", "TXT"): SkipReason.NAME,
         ("*.wild", "NS"): SkipReason.WILDCARD_DELEGATION,
@@ -281,7 +281,7 @@ def test_import_is_deterministic() -> None:
     [
         ("@ A 1.2.3.4", "relative and no origin is known"),
         (". 1 SOA a. b. 1 2 3 4 5\n", "cannot import zone .: "),
-        ("_x.example. 1 SOA a. b. 1 2 3 4 5\n", "zone _x.example: spec.domainName has an invalid label '_x'"),
+        ("x-.example. 1 SOA a. b. 1 2 3 4 5\n", "zone x-.example: spec.domainName has an invalid label 'x-'"),
         (HEAD + "a A x", "bad.zone:5: cannot parse 'a A x'"),
     ],
 )

@@ -21,7 +21,9 @@ OWNERS = st.one_of(
     NAMES.map("*.{}".format),
     NAMES.map("_{}".format),
     NAMES.map("*._{}".format),
-    st.sampled_from(["@", "*", "apex", "wildcard", "_apex", "_wildcard", "wildcard.a"]),
+    st.sampled_from(
+        ["@", "*", "apex", "wildcard", "_apex", "_wildcard", "wildcard.a", "_", "a_b", "a-b", "0/25", "0-25"]
+    ),
 )
 KEYS = st.tuples(NAMES, OWNERS, st.sampled_from(RecordType))
 
@@ -88,3 +90,9 @@ def test_zone_name_is_the_domain_unless_reserved() -> None:
     assert zone_object_name(Fqdn("example.com")) == "example.com"
     part = zone_object_name(Fqdn("example.part-1"))
     assert re.fullmatch(r"example\.part-1-[0-9a-f]{8}", part)
+
+
+def test_zone_name_replaces_slashes_and_underscores() -> None:
+    names = {zone_object_name(Fqdn(f"0{separator}25.example")) for separator in "/_-"}
+    assert len(names) == 3
+    assert all(name.startswith("0-25.example") for name in names)

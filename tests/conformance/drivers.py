@@ -183,7 +183,9 @@ class Route53Driver(CloudDriver):
 
 def _from_octal(text: str) -> str:
     """Convert Route 53's octal escapes to the decimal escapes of RFC 1035."""
-    return re.sub(r"\\([0-7]{3})", lambda match: f"\\{int(match[1], 8):03d}", text.replace("\\052", "*"))
+    return re.sub(
+        r"\\([0-7]{3})", lambda match: f"\\{int(match[1], 8):03d}", text.replace("\\052", "*").replace("\\057", "/")
+    )
 
 
 class CloudflareDriver(CloudDriver):

@@ -28,7 +28,7 @@ class Scenario:
         return manifest
 
     def record_set(self, owner: str, rdtype: str, body: Object, **fields: object) -> Object:
-        name = f"{owner.replace('_', 'u').replace('@', 'apex').replace('*', 'wildcard')}-{rdtype.lower()}.{self.domain}"
+        name = f"{owner.replace('_', 'u').replace('/', 's').replace('@', 'apex').replace('*', 'wildcard')}-{rdtype.lower()}.{self.domain}"
         spec = {"zoneRef": key_of(self.zone), "provider": self.zone["spec"]["provider"], "name": owner, "type": rdtype}
         return {
             "apiVersion": RECORD_SETS.api_version,

@@ -129,6 +129,22 @@ def test_every_advertised_type_is_created_updated_and_deleted(harness: Harness, 
     assert [rdtype for owner, rdtype, _, _ in samples if case.lookup(owner, rdtype)] == []
 
 
+@all_providers
+def test_unusual_names_and_null_mx_converge(case: Scenario) -> None:
+    case.publish(
+        case.zone,
+        case.a("old_host", OLD),
+        case.record_set("1.0/25", "CNAME", {"target": "1.0/25.example.net"}),
+        case.record_set("@", "MX", {"records": [{"preference": 0, "exchange": "."}]}),
+    )
+    assert case.lookup("old_host") == rrset("A", OLD)
+    assert case.lookup("1.0/25", "CNAME") == rrset("CNAME", "1.0/25.example.net.")
+    assert case.lookup("@", "MX") == rrset("MX", "0 .")
+    before = revisions(case)
+    case.reconcile()
+    assert revisions(case) == before
+
+
 @all_except("external")  # It reports a different TTL in the message but does not treat it as a mismatch.
 def test_ttl_change_is_applied(case: Scenario) -> None:
     case.publish(case.zone, case.a("www", OLD))

@@ -17,7 +17,6 @@ from zonemodel.name import (
     validate_domain_name,
     validate_name_length,
     validate_owner_name,
-    validate_target_name,
     wire_labels,
 )
 
@@ -100,14 +99,12 @@ def test_is_within_ignores_length_bytes_inside_labels() -> None:
 
 @pytest.mark.parametrize("owner", ["@", "*", "*.app", "www", "a.b.c", "0", "xn--bcher-kva", "a-b", "a" * 63])
 def test_valid_owner_names_are_accepted(owner: str) -> None:
-    assert validate_owner_name(owner, allow_underscore=False) is None
-    assert validate_owner_name(owner, allow_underscore=True) is None
+    assert validate_owner_name(owner) is None
 
 
-@pytest.mark.parametrize("owner", ["_dmarc", "s1._domainkey", "*._domainkey", "_acme-challenge.www"])
-def test_leading_underscore_requires_allow_underscore(owner: str) -> None:
-    assert validate_owner_name(owner, allow_underscore=True) is None
-    assert validate_owner_name(owner, allow_underscore=False) is not None
+@pytest.mark.parametrize("owner", ["_dmarc", "s1._domainkey", "*._domainkey", "old_host", "_", "a_", "176/28"])
+def test_underscores_and_classless_labels_are_accepted(owner: str) -> None:
+    assert validate_owner_name(owner) is None
 
 
 @pytest.mark.parametrize(
@@ -118,7 +115,7 @@ def test_leading_underscore_requires_allow_underscore(owner: str) -> None:
         ("www.", "must not end in a dot"),
         ("a..b", "empty label"),
         (".a", "empty label"),
-        ("*.", "empty"),
+        ("*.", '(use "*")'),
         ("*.*", "label '*'"),
         ("a.*", "label '*'"),
         ("**", "label '**'"),
@@ -127,29 +124,29 @@ def test_leading_underscore_requires_allow_underscore(owner: str) -> None:
         ("a-", "label 'a-'"),
         ("a b", "label 'a b'"),
         ("a\n", "label 'a"),
-        ("a_b", "label 'a_b'"),
-        ("_", "label '_'"),
-        ("__a", "label '__a'"),
-        ("_-a", "label '_-a'"),
+        ("a/b", "label 'a/b'"),
+        ("*.App.", '(use "*.app")'),
+        ("www.example.com.", '(use "www")'),
+        ("example.com.", '(use "@")'),
         ("bücher", "xn--"),
         ("a" * 64, "64 octets; the length must be 1 to 63"),
         (".".join(["a" * 60] * 5), "in wire format; the maximum is 255"),
     ],
 )
 def test_invalid_owner_names_are_rejected(owner: str, expected_error: str) -> None:
-    assert expected_error in str(validate_owner_name(owner, allow_underscore=True))
+    assert expected_error in str(validate_owner_name(owner, "example.com"))
 
 
-def test_domain_name_rejects_wildcards_and_underscores() -> None:
+def test_domain_name_rejects_wildcards_and_prefixes() -> None:
     assert validate_domain_name("example.com") is None
     assert validate_domain_name("com") is None
-    for invalid in ("*.example.com", "@", "_dmarc.example.com", "example.com.", ""):
+    for invalid in ("*.example.com", "@", "192.0.2.0/24", "example.com.", ""):
         assert validate_domain_name(invalid) is not None
 
 
 def test_targets_may_have_underscored_labels() -> None:
-    assert validate_target_name("_x1.acm-validations.example.net") is None
-    assert validate_target_name("*.example.net") is not None
+    assert validate_domain_name("_x1.acm-validations.example.net") is None
+    assert validate_domain_name("*.example.net") is not None
 
 
 def test_name_length_includes_zone_name() -> None:

@@ -203,7 +203,6 @@ CORE_TYPES: Final = tuple(map(RecordType, ("A", "AAAA", "TXT", "CNAME", "MX", "C
 BODY_FIELDS: Final = tuple(RecordBodies.model_fields)
 _NAMED_TYPES: Final[Mapping[int, RecordType]] = {each.code: each for each in RecordType}
 TYPES_BY_CODE: Final[Mapping[int, RecordType]] = {each.code: each for each in CORE_TYPES}
-UNDERSCORE_TYPES: Final = frozenset(each for each in RecordType if each.model.allows_underscore)
 _TYPED_ONLY: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.NS})
 """Withdrawals and delegation rules read these bodies, so `rdata` would bypass them."""
 _CHECK_OTHER_BODIES_FIRST: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.TXT})
@@ -277,11 +276,11 @@ def decode_body(record_type: RecordType, rdatas: Iterable[bytes]) -> dict[str, A
     return body.dump()
 
 
-def validate_owner_field(name: Field, record_type: str | None) -> Iterator[FieldError]:
-    """Validate a record set's name. Only some record types allow labels with a leading underscore."""
+def validate_owner_field(name: Field, *, domain: str | None = None) -> Iterator[FieldError]:
+    """Validate a record set's name. `domain` is the zone's name, if it is known."""
     if not name.text:
         return
-    if error := validate_owner_name(name.text, allow_underscore=record_type in UNDERSCORE_TYPES):
+    if error := validate_owner_name(name.text, domain):
         yield name.error(f"{EXPECTED_OWNER}; the name {error}")
 
 

@@ -15,7 +15,6 @@ from zonemodel.field import (
 from zonemodel.model import Model
 from zonemodel.name import (
     APEX,
-    validate_target_name,
 )
 from zonemodel.records.model import (
     CoreValidation,
@@ -37,8 +36,6 @@ class CNAMEBody(Model):
 class CNAMEModel(NameModel[CNAMEBody]):
     """The only value is the target name."""
 
-    allows_underscore = True
-
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         name = record.child("name")
         if name.text == APEX and toggles(CoreValidation.FORBID_CNAME_APEX) is ToggleState.ON:
@@ -46,7 +43,7 @@ class CNAMEModel(NameModel[CNAMEBody]):
                 "a name below the apex; a CNAME cannot coexist with the zone's SOA record (RFC 1034 section 3.6.2)",
                 FieldErrorType.FORBIDDEN,
             )
-        yield from require_host(record.at("cname.target"), validate_target_name)
+        yield from require_host(record.at("cname.target"))
 
     def values(self, body: CNAMEBody) -> Sequence[str]:
         return (body.target,)

@@ -79,9 +79,6 @@ class RecordModel(ABC, Generic[BodyT, ValueT]):
     - *canonical text*: a printable form for comparing and displaying DNS answers, which may contain arbitrary bytes.
     """
 
-    allows_underscore = False
-    """Whether labels of the owner name may start with an underscore (RFC 8552)."""
-
     def __init__(self, code: int) -> None:
         self.code = code
 

@@ -141,8 +141,6 @@ def validate_rdata(rdata: Field, code: int) -> Iterator[FieldError]:
 class RdataModel(RecordModel[Any, bytes]):
     """A type whose body is the `rdata` list. Values are rdata, and the text form is the presentation format."""
 
-    allows_underscore = True
-
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         return validate_rdata(record.child("rdata"), self.code)
 

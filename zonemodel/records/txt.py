@@ -49,8 +49,6 @@ class TXTBody(Model):
 class TXTModel(StringModel[TXTBody]):
     """Each value is the concatenation of a record's character-strings; their boundaries are not preserved."""
 
-    allows_underscore = True
-
     def validate(self, record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
         values = record.at("txt.values")
         required = toggles(CoreValidation.REQUIRE_TXT_VALUES)

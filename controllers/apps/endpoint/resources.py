@@ -38,7 +38,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.name import validate_target_name
+from zonemodel.name import validate_domain_name
 
 Manifest = Mapping[str, Any]
 
@@ -162,7 +162,7 @@ def _validate_target_name(text: str) -> str | None:
     try:
         ip_address(text)
     except ValueError:
-        return validate_target_name(text)
+        return validate_domain_name(text)
     return "is an IP address, so use type IPAddress"
 
 

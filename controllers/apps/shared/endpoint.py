@@ -27,7 +27,7 @@ from controllers.runtime.recorder import EventType
 from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectReference
-from zonemodel.name import validate_target_name
+from zonemodel.name import validate_domain_name
 
 MAX_QUOTED_CHARS = 80
 
@@ -60,7 +60,7 @@ def parse_targets(addresses: Iterable[str], names: Iterable[str]) -> Targets:
             found[TargetType.IP_ADDRESS].append(canonical)
     for name in names:
         lower = name.lower().removesuffix(".")
-        if error := validate_target_name(lower):
+        if error := validate_domain_name(lower):
             errors.append(f"{name[:MAX_QUOTED_CHARS]!r} is not a valid hostname: it {error}")
         else:
             found[TargetType.HOSTNAME].append(lower)

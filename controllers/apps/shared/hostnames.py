@@ -11,7 +11,7 @@ from pydantic import Field
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
 from zonemodel.model import Model
-from zonemodel.name import validate_domain_name
+from zonemodel.name import validate_host_name
 
 MAX_SKIPPED_HOSTNAMES: Final = 100
 """This limit keeps the annotation small."""
@@ -65,7 +65,7 @@ def validate_hostname(text: str) -> str | None:
     length.
     """
     parent = text.removeprefix("*.")
-    return validate_domain_name(parent) or (validate_domain_name(f"w.{parent}") if parent != text else None)
+    return validate_host_name(parent) or (validate_host_name(f"w.{parent}") if parent != text else None)
 
 
 def split_list(text: str) -> Iterator[str]:

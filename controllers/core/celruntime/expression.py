@@ -27,7 +27,7 @@ from google.protobuf import (  # type: ignore[import-untyped] # no stubs are ins
 from controllers.core.celruntime.cost import MAX_COST, CostError, estimate_cost, find_names, parse_checked, rename_calls
 from controllers.core.celruntime.shape import InputError, Shape, ShapeKind, bound_from_shape, convert_input
 from controllers.core.pattern import Pattern
-from zonemodel.name import validate_target_name
+from zonemodel.name import validate_domain_name
 
 PATTERN_CACHE_SIZE: Final = 256
 
@@ -53,8 +53,8 @@ def is_ip(text: str) -> bool:
 
 
 def is_dns_name(text: str) -> bool:
-    """Return whether `text` is a lowercase ASCII DNS name without a trailing dot. Labels may start with `_`."""
-    return validate_target_name(text) is None and not is_ip(text)
+    """Return whether `text` is a lowercase ASCII DNS name without a trailing dot. Labels may contain `_`."""
+    return validate_domain_name(text) is None and not is_ip(text)
 
 
 def matches(text: str, pattern: str) -> bool:

@@ -86,7 +86,7 @@ def _check_type_supported(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> C
 def _check_name(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Reject invalid names that bypassed admission."""
     name = Field("spec.name", claim.spec.name)
-    if errors := [*require_string(name, EXPECTED_OWNER), *validate_owner_field(name, claim.spec.type)]:
+    if errors := [*require_string(name, EXPECTED_OWNER), *validate_owner_field(name)]:
         return condition_false(Reason.INVALID_ZONE_REF, f"{format_errors(errors)}.")
     error = validate_name_length(OwnerName(claim.spec.name), Fqdn(zone.spec.domain_name))
     return (

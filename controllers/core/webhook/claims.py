@@ -44,13 +44,12 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
+from zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
 from zonemodel.records import (
     EXPECTED_OWNER,
     EXPECTED_TYPE,
     MAX_LISTED_TYPES,
     MAX_TTL_S,
-    RecordType,
     validate_body,
     validate_owner_field,
     validate_size,
@@ -428,12 +427,23 @@ def validate_record_set(
         errors += contract.validate_payload(ClaimKind.RECORD_SET, "options", spec)
         errors += contract.validate_payload(ClaimKind.RECORD_SET, "adoption", spec)
     toggles = rules.evaluate_toggles()
-    errors += validate_owner_field(spec.child("name"), spec.child("type").text)
+    errors += validate_owner_field(spec.child("name"), domain=domain)
     errors += _validate_ttl(spec.child("ttl"), toggles(CoreValidation.REQUIRE_TTL))
     errors += list(validate_body(spec, toggles)) or validate_size(spec)
     errors += rules.validate()
     errors += _validate_name_length(spec.child("name"), domain)
     return errors or rules.failures
+
+
+def record_set_warnings(new: Manifest, domain: str | None) -> Iterator[str]:
+    """Yield warnings for names in a valid RecordSet that are probably mistakes."""
+    spec = Field("", new).child("spec")
+    name, target = spec.child("name").text, spec.at("cname.target").text
+    if name and domain and (relative := relative_to(Fqdn(name), Fqdn(domain))):
+        yield f'spec.name is relative to the zone, so this declares {name}.{domain}; did you mean "{relative}"?'
+    if target and "." not in target:
+        hint = f'; did you mean "{target}.{domain}"?' if domain else ""
+        yield f'spec.cname.target is absolute, so "{target}" is a top-level domain{hint}'
 
 
 def _require_record_identity(spec: Field) -> Iterator[FieldError]:
@@ -452,7 +462,7 @@ def _validate_ttl(ttl: Field, required: ToggleState) -> Iterator[FieldError]:
 
 def _validate_name_length(name: Field, domain: str | None) -> Iterator[FieldError]:
     """Reject a name that is too long once the zone's domain is appended (RFC 1035 section 2.3.4)."""
-    if domain is None or not name.text or validate_owner_name(name.text, allow_underscore=True):
+    if domain is None or not name.text or validate_owner_name(name.text):
         return
     if error := validate_name_length(OwnerName(name.text), Fqdn(domain)):
         yield name.error(f"a name that fits in the zone {domain} ({error})")
@@ -479,7 +489,7 @@ def validate_withdrawal(new: Manifest, old: Manifest | None, resolution: Resolut
     errors += validate_reference(spec.child("zoneRef"), "a Zone reference")
     errors += require_provider(spec)
     errors += require_string(spec.child("name"), EXPECTED_OWNER)
-    errors += validate_owner_field(spec.child("name"), RecordType.A)
+    errors += validate_owner_field(spec.child("name"))
     errors += _require_address(spec.child("address"))
     errors += _validate_address_label(metadata.child("labels"), spec.child("address"))
     if old is not None:

@@ -24,6 +24,7 @@ from controllers.core.providercontract.field import is_subdomain
 from controllers.core.webhook.claims import (
     Resolution,
     provider_ref,
+    record_set_warnings,
     validate_record_set,
     validate_waiver,
     validate_withdrawal,
@@ -107,8 +108,8 @@ def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
     )
 
 
-def allow(uid: str) -> dict[str, Any]:
-    return _build_review({"uid": uid, "allowed": True})
+def allow(uid: str, warnings: Sequence[str] = ()) -> dict[str, Any]:
+    return _build_review({"uid": uid, "allowed": True, **({"warnings": list(warnings)} if warnings else {})})
 
 
 def deny(request: AdmissionRequest, errors: Sequence[FieldError]) -> dict[str, Any]:
@@ -241,7 +242,7 @@ class AdmissionHandlers:
             AdmissionHook(ZONE_CLASSES, "status", UPDATES, _make_handler("status", self._validate_zone_class_status)),
             AdmissionHook(ZONES, None, WRITES, _make_handler("spec", self._validate_zone)),
             AdmissionHook(ZONES, "status", UPDATES, _make_handler("status", self._validate_zone_status)),
-            AdmissionHook(RECORD_SETS, None, WRITES, _make_handler("spec", self._validate_record_set)),
+            AdmissionHook(RECORD_SETS, None, WRITES, self._review_record_set),
             AdmissionHook(RECORD_SETS, "status", UPDATES, _make_handler("status", self._validate_record_set_status)),
             AdmissionHook(ZONE_UNITS, None, WRITES | DELETES, self._unit_handler()),
             AdmissionHook(ZONE_UNITS, "status", UPDATES, _make_handler("status", self._validate_zone_unit_status)),
@@ -296,9 +297,16 @@ class AdmissionHandlers:
     async def _validate_zone_status(self, request: AdmissionRequest) -> list[FieldError]:
         return validate_zone_status(request.object, request.old, await self._resolve_storage(request))
 
-    async def _validate_record_set(self, request: AdmissionRequest) -> list[FieldError]:
+    async def _review_record_set(self, review: Mapping[str, Any]) -> dict[str, Any]:
+        return await _handle_request(parse_request(review), self._validate_record_set)
+
+    async def _validate_record_set(self, request: AdmissionRequest) -> dict[str, Any]:
+        if request.operation not in WRITES or _is_unchanged("spec", request):
+            return allow(request.uid)
         resolution, domain = await self._resolve(request), await self._lookup_domain(request)
-        return validate_record_set(request.object, request.old, resolution, domain)
+        if errors := validate_record_set(request.object, request.old, resolution, domain):
+            return deny(request, errors)
+        return allow(request.uid, list(record_set_warnings(request.object, domain)))
 
     async def _validate_record_set_status(self, request: AdmissionRequest) -> list[FieldError]:
         return validate_record_set_status(request.object, request.old, await self._resolve_storage(request))

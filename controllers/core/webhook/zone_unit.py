@@ -102,7 +102,7 @@ def _validate_withdrawal_item(item: Field, previous: Field) -> Iterator[FieldErr
     yield from _require_claim(item)
     name, kind, address = (item.child(entry) for entry in WITHDRAWAL_TARGET_FIELDS)
     yield from require_string(name, EXPECTED_OWNER)
-    yield from validate_owner_field(name, kind.text)
+    yield from validate_owner_field(name)
     yield from require_string(kind, f"one of {', '.join(AddressType)}")
     yield from validate_enum(kind, list(AddressType)) if kind.text else ()
     yield from require_string(address, EXPECTED_ADDRESS)
@@ -331,7 +331,7 @@ def _validate_item(item: Field, previous: Any, contract: Contract | None) -> Ite
     yield from require_integer(item.child("observedGeneration"), 0, MAX_GENERATION)
     name, kind = item.child("name"), item.child("type")
     yield from require_string(name, "a name relative to the zone")
-    yield from validate_owner_field(name, kind.text)
+    yield from validate_owner_field(name)
     yield from validate_type(kind)
     if item.child("ttl").present:
         yield from require_integer(item.child("ttl"), 1, MAX_TTL_S)

@@ -59,7 +59,7 @@ Rule = Callable[[RecordWithdrawal, Zone, ZoneInputs], WithdrawalAcceptance]
 def evaluate_spec(claim: RecordWithdrawal) -> WithdrawalAcceptance:
     """Validate the name, address and address label, in case admission was bypassed."""
     spec = claim.spec
-    if error := validate_owner_name(spec.name, allow_underscore=False):
+    if error := validate_owner_name(spec.name):
         return invalid_withdrawal(f"spec.name: {spec.name!r} {error}.")
     if not is_canonical_address(spec.address):
         return invalid_withdrawal(

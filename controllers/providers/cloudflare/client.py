@@ -34,11 +34,13 @@ from controllers.providers.cloudflare.codec import (
 )
 from controllers.providers.cloudflare.config import ApiEndpoint
 from controllers.providers.cloudflare.errors import (
+    AccessDeniedError,
     ApiErrorDetail,
     CloudflareError,
     InvalidResponseError,
     NotFoundError,
     RateLimitedError,
+    RejectedError,
     ThrottledError,
     UnavailableError,
     classify_error,
@@ -164,8 +166,20 @@ class CloudflareClient:
         await self._sdk.close()
 
     async def verify_token(self) -> TokenInfo:
-        """Call `GET /user/tokens/verify`."""
-        response = await self._call(self._sdk.user.tokens.with_raw_response.verify, authenticating=True)
+        """Verify the token as a user's token or, if Cloudflare rejects that, as an account-owned token."""
+        try:
+            return await self._verify(self._sdk.user.tokens.with_raw_response.verify)
+        except AccessDeniedError as rejection:
+            try:
+                accounts = await self.list_accounts()
+            except (AccessDeniedError, RejectedError):
+                raise rejection from None
+            if len(accounts) != 1:
+                raise
+        return await self._verify(lambda: self._sdk.accounts.tokens.with_raw_response.verify(account_id=accounts[0].id))
+
+    async def _verify(self, request: Callable[[], Awaitable[Any]]) -> TokenInfo:
+        response = await self._call(request, authenticating=True)
         return parse_token(read_object(_response_body(response), response.status_code, authenticating=True))
 
     async def list_accounts(self) -> tuple[CloudflareAccount, ...]:

@@ -239,8 +239,6 @@ def _format_content(content: str) -> RecordFields:
 
 
 def _format_mx(mx: MXRecord) -> RecordFields:
-    if mx.exchange == ".":
-        raise ValueError('exchange: Cloudflare does not support null MX records (".", RFC 7505)')
     return {"content": mx.exchange, "priority": mx.preference}
 
 

@@ -278,10 +278,6 @@ RECORD_SET_RULES: Final = (
         rule=f"!{_IS_PROXIED} || {_HAS_AUTO_TTL}", message="spec.options.proxied: requires options.ttl: Auto"
     ),
     ValidationRule(
-        rule="!has(self.spec.mx) || self.spec.mx.records.all(each, each.exchange != '.')",
-        message='spec.mx.records: Cloudflare does not support null MX records (".")',
-    ),
-    ValidationRule(
         rule=f"{_TAGS}.all(each, !each.lowerAscii().startsWith('cf-'))",
         message="spec.options.tags: the prefix cf- is reserved by Cloudflare",
     ),

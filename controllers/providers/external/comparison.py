@@ -22,7 +22,7 @@ from controllers.api.condition import (
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.probe.round import ProbeRound
-from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_domain_name
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_host_name
 from zonemodel.records import RecordType, encode_bodies
 
 MAX_LINES: Final = 64
@@ -162,7 +162,7 @@ def apex_name_servers(probe_round: ProbeRound) -> tuple[str, ...]:
     """Return the valid names in the union of all servers' apex NS sets."""
     answers = probe_round.apex(dns.rdatatype.NS)
     names = {value for _, answer in answers if answer.outcome is AnswerKind.DATA for value in answer.values}
-    return tuple(sorted(name for name in names if validate_domain_name(name) is None)[:MAX_NAME_SERVERS])
+    return tuple(sorted(name for name in names if validate_host_name(name) is None)[:MAX_NAME_SERVERS])
 
 
 def _classify_answer(desired: DesiredRecordSet, answer: Answer) -> AnswerMatch:

@@ -21,7 +21,7 @@ from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, in
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
 from zonemodel.model import Model
-from zonemodel.name import Fqdn, OwnerName, relative_to, validate_domain_name, validate_target_name
+from zonemodel.name import NAME_PATTERN, Fqdn, OwnerName, relative_to, validate_domain_name, validate_host_name
 from zonemodel.records import MAX_TTL_S
 
 _LABEL: Final = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
@@ -29,9 +29,9 @@ _ADDRESS: Final = "([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)"
 _PORT: Final = ":[0-9]{1,5}"
 
 DOMAIN_PATTERN: Final = rf"^{_LABEL}([.]{_LABEL})*$"
-MAILBOX_PATTERN: Final = rf"^_?{_LABEL}([.]_?{_LABEL})*$"
+MAILBOX_PATTERN: Final = rf"^{NAME_PATTERN}$"
 ADDRESS_PATTERN: Final = rf"^{_ADDRESS}$"
-ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:[a-z0-9_.-]+)$"
+ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:[a-z0-9_./-]+)$"
 NOTIFY_PATTERN: Final = rf"^({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT})$"
 
 
@@ -244,7 +244,7 @@ def _validate_name_servers(parameters: Parameters) -> Iterator[FieldError]:
     first: dict[str, int] = {}
     for index, server in enumerate(parameters.name_servers):
         path = f"{PARAMETERS_PATH}.nameServers[{index}]"
-        if error := validate_domain_name(server.name):
+        if error := validate_host_name(server.name):
             yield FieldError(f"{path}.name", describe_value(server.name), f"a domain name; it {error}")
         elif server.name in first:
             expected = f"a unique name; it is the same as {PARAMETERS_PATH}.nameServers[{first[server.name]}].name"
@@ -255,9 +255,9 @@ def _validate_name_servers(parameters: Parameters) -> Iterator[FieldError]:
 
 def _validate_soa(parameters: Parameters) -> Iterator[FieldError]:
     soa = parameters.soa
-    if soa.mname is not None and (error := validate_domain_name(soa.mname)):
+    if soa.mname is not None and (error := validate_host_name(soa.mname)):
         yield FieldError(f"{PARAMETERS_PATH}.soa.mname", describe_value(soa.mname), f"a domain name; it {error}")
-    if soa.rname is not None and (error := validate_target_name(soa.rname)):
+    if soa.rname is not None and (error := validate_domain_name(soa.rname)):
         hint = ", with the @ replaced by a dot" if "@" in soa.rname else ""
         yield FieldError(
             f"{PARAMETERS_PATH}.soa.rname", describe_value(soa.rname), f"a mailbox as a domain name{hint}; it {error}"
@@ -293,7 +293,7 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address:
 def _parse_acl_entry(text: str) -> object:
     if text.startswith(KEY_PREFIX):
         name = text.removeprefix(KEY_PREFIX)
-        if error := validate_target_name(name):
+        if error := validate_domain_name(name):
             raise ValueError(error)
         return text
     _parse_address(text.partition("/")[0])

@@ -16,6 +16,7 @@ from controllers.providers.route53.codec import (
     ObservedRecords,
     RecordKey,
     Route53Record,
+    format_name,
     parse_name,
     parse_record,
     strip_id_prefix,
@@ -88,7 +89,7 @@ class Route53Api:
     async def list_zones_by_name(self, domain: str) -> list[HostedZone]:
         """List the public and private hosted zones with exactly this name."""
         results: list[HostedZone] = []
-        cursor: dict[str, str] = {"DNSName": f"{domain}."}
+        cursor: dict[str, str] = {"DNSName": format_name(domain)}
         guard = _PaginationGuard("hosted zones")
         while True:
             guard.visit(cursor)
@@ -160,7 +161,7 @@ class Route53Api:
         response = await self._call(
             "list_resource_record_sets",
             HostedZoneId=zone_id,
-            StartRecordName=f"{key.name}.",
+            StartRecordName=format_name(key.name),
             StartRecordType=key.type,
             MaxItems=RECORDS_PER_PAGE,
         )

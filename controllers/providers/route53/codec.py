@@ -22,13 +22,13 @@ from zonemodel.records.caa import CAARecord
 from zonemodel.records.model import MAX_STRING_OCTETS, absolute_name
 from zonemodel.records.txt import split_strings
 
-UNESCAPED_OCTETS: Final = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_*")
+UNESCAPED_OCTETS: Final = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_*/")
 DOT: Final = ord(".")
 BACKSLASH: Final = ord("\\")
 
 
 def parse_name(text: str) -> str:
-    """Normalize a name to lowercase with no trailing dot and octal escapes for special octets other than `*`.
+    """Normalize a name to lowercase with no trailing dot and octal escapes for special octets except `*` and `/`.
 
     The root is the empty string. Raises ValueError for an invalid escape.
     """
@@ -47,8 +47,8 @@ def parse_name(text: str) -> str:
 
 
 def format_name(name: str) -> str:
-    """Format a name as Route 53 returns it, with `*` escaped and a trailing dot."""
-    return f"{name.replace('*', chr(92) + '052')}." if name else "."
+    """Format a name as Route 53 returns it, with `*` and `/` escaped and a trailing dot."""
+    return name.replace("*", r"\052").replace("/", r"\057") + "."
 
 
 def names_equal(one: str, other: str) -> bool:

@@ -133,7 +133,7 @@ def test_record_set_is_validated_against_its_provider_version(
         ({"type": "NS", "name": "@", "ns": {"nameServers": ["ns.example.net"]}}, "spec.name"),
         ({"type": "NS", "name": "*.a", "ns": {"nameServers": ["ns.example.net"]}}, "spec.name"),
         ({"type": "A", "a": {"addresses": ["192.0.2.1"]}, "txt": {"values": ["x"]}}, "spec.txt"),
-        ({"type": "A", "name": "_a", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),
+        ({"type": "A", "name": "-a", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),
         ({"type": "A", "name": "Www", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),
         ({"type": "A", "name": "www.", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),
         ({"type": "A", "name": "", "a": {"addresses": ["192.0.2.1"]}}, "spec.name"),

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.provider import parse_provider
+from controllers.api.zone import parse_zone
 from controllers.core.webhook.handler import AdmissionHandlers, ReviewError
 from tests.controllers.core.webhook.build import (
     ABSENT,
@@ -73,6 +74,19 @@ async def test_valid_object_is_allowed(plural: str, dry_run: bool) -> None:
     body = review(plural, "CREATE", MANIFESTS[plural](), dryRun=dry_run)
 
     assert await send_review(FakeReader(), plural, None, body) == {"uid": "7b4f", "allowed": True}
+
+
+async def test_likely_mistakes_are_allowed_with_warnings() -> None:
+    parent = parse_zone(zone())
+    domain = parent.spec.domain_name
+    ref = {"namespace": parent.meta.namespace, "name": parent.meta.name}
+    manifest = record_set("CNAME", {"spec.zoneRef": ref, "spec.name": f"www.{domain}", "spec.cname.target": "web"})
+    body = review("recordsets", "CREATE", manifest)
+
+    response = await send_review(FakeReader(zones={parent.key: parent}), "recordsets", None, body)
+
+    assert response["allowed"]
+    assert [each.partition("did you mean ")[2] for each in response["warnings"]] == ['"www"?', f'"web.{domain}"?']
 
 
 async def test_denial_is_an_invalid_status_that_lists_all_errors() -> None:

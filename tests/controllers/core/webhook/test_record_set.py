@@ -63,7 +63,7 @@ INVALID_CASES: list[tuple[str, str, dict[str, Any], set[tuple[str, str]]]] = [
     ("name: long label", "A", {"spec.name": "a" * 64}, {("spec.name", "INVALID")}),
     ("name: hyphen at the end", "A", {"spec.name": "a-"}, {("spec.name", "INVALID")}),
     ("name: wildcard inside", "A", {"spec.name": "a.*.b"}, {("spec.name", "INVALID")}),
-    ("name: underscore on A", "A", {"spec.name": "_dmarc"}, {("spec.name", "INVALID")}),
+    ("name: leading hyphen", "A", {"spec.name": "-a"}, {("spec.name", "INVALID")}),
     ("require spec.ttl", "A", {"spec.ttl": ABSENT}, {("spec.ttl", "REQUIRED")}),
     ("spec.ttl at least 1", "A", {"spec.ttl": 0}, {("spec.ttl", "INVALID")}),
     ("spec.ttl at most 2147483647", "A", {"spec.ttl": 2**31}, {("spec.ttl", "INVALID")}),
@@ -215,6 +215,9 @@ VALID_CASES: list[tuple[str, str, dict[str, Any]]] = [
     ("the apex", "A", {"spec.name": "@"}),
     ("a wildcard", "A", {"spec.name": "*"}),
     ("a wildcard below a name", "A", {"spec.name": "*.app"}),
+    ("underscores on A", "A", {"spec.name": "old_host"}),
+    ("classless delegation", "NS", {"spec.name": "176/28", "spec.ns.nameServers": ["ns_1.example.net"]}),
+    ("classless target", "CNAME", {"spec.cname.target": "190.176/28.2.0.192.in-addr.arpa"}),
     ("underscores on TXT", "TXT", {"spec.name": "_dmarc"}),
     (
         "underscores on CNAME and its target",

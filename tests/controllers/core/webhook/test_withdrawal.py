@@ -111,7 +111,7 @@ def test_valid_manifests_are_allowed() -> None:
         ("spec/name", None, "spec.name"),
         ("spec/name", "WWW", "spec.name"),
         ("spec/name", "www.", "spec.name"),
-        ("spec/name", "_sip", "spec.name"),
+        ("spec/name", "-sip", "spec.name"),
         ("spec/name", "www.*", "spec.name"),
         ("spec/address", None, "spec.address"),
         ("spec/address", "192.0.2.01", "spec.address"),

@@ -34,7 +34,7 @@ INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
     ("domainName: Unicode", {"spec.domainName": "bücher.example"}, {("spec.domainName", "INVALID")}),
     ("domainName: trailing dot", {"spec.domainName": "example.com."}, {("spec.domainName", "INVALID")}),
     ("domainName: empty label", {"spec.domainName": "a..example"}, {("spec.domainName", "INVALID")}),
-    ("domainName: underscore", {"spec.domainName": "_a.example"}, {("spec.domainName", "INVALID")}),
+    ("domainName: slash", {"spec.domainName": "a/b.example"}, {("spec.domainName", "INVALID")}),
     ("domainName: long label", {"spec.domainName": "a" * 64 + ".example"}, {("spec.domainName", "INVALID")}),
     ("domainName: 255 octets", {"spec.domainName": ".".join(["a" * 60] * 5)}, {("spec.domainName", "INVALID")}),
     ("domainName: no address", {"spec.domainName": "192.0.2.1"}, {("spec.domainName", "INVALID")}),

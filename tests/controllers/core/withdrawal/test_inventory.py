@@ -72,7 +72,7 @@ def test_withdrawal_does_not_conflict_with_a_record_set() -> None:
     [
         withdrawal(owner="WWW"),
         withdrawal(owner="www."),
-        withdrawal(owner="_dmarc"),
+        withdrawal(owner="-dmarc"),
         withdrawal(address="192.0.2.1", metadata={"labels": {}}),
         withdrawal(address="192.0.2.1", metadata={"labels": {"dns.appthrust.io/address": "c0000202"}}),
         withdrawal(owner=".".join(["a" * 63] * 4)),

@@ -12,10 +12,9 @@ from controllers.core.webhook.claims import validate_record_set
 from controllers.core.webhook.provider import validate_provider
 from controllers.providers.cloudflare.config import BINDING
 from controllers.providers.cloudflare.contract import provider_manifest
-from tests.controllers.providers.cloudflare.harness import Object, a, cname, record_set, txt
+from tests.controllers.providers.cloudflare.harness import Object, a, cname, txt
 
 IDS = ["0" * 32, "1" * 32]
-MX = {"records": [{"preference": 0, "exchange": "."}]}
 
 
 @pytest.fixture(scope="module")
@@ -63,7 +62,6 @@ def test_supported_record_set_is_admitted(contract: Contract, claim: Object) -> 
         (a("www", ttl=None, options={"ttl": "Never"}), "spec.options.ttl"),
         (a("www", options={"proxied": True}), "requires options.ttl: Auto"),
         (txt("www", "x", ttl=None, options={"ttl": "Auto", "proxied": True}), "requires type A, AAAA or CNAME"),
-        (record_set("MX", "@", MX), "null MX"),
         (a("www", options={"comment": "x" * 101}), "spec.options.comment"),
         (a("www", options={"comment": "two\nlines"}), "spec.options.comment"),
         (a("www", options={"tags": ["cf-a:b"]}), "cf-"),

@@ -65,6 +65,14 @@ async def test_status_write_does_not_repeat_token_check(env: Harness) -> None:
     assert [call.path for call in env.cloudflare.calls] == ["/user/tokens/verify", "/accounts"]
 
 
+async def test_account_owned_token_is_verified_at_its_account(env: Harness) -> None:
+    env.cloudflare.state.tokens[TOKEN].account_owned = True
+    await env.apply(secret())
+    await env.apply(identity())
+    await until_ready(env)
+    assert f"/accounts/{env.account}/tokens/verify" in [call.path for call in env.cloudflare.calls]
+
+
 def disable(fake: FakeCloudflare) -> None:
     fake.state.tokens[TOKEN].status = "disabled"
 

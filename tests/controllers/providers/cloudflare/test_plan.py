@@ -173,7 +173,7 @@ def test_invalid_record_set_reports_error_and_can_be_deleted() -> None:
     assert found.condition is not None
     assert "spec.ttl: must be between 60 and 86400 unless options.ttl is Auto, got 30" in found.condition.message
     null = item("MX", "@", {"records": [{"preference": 0, "exchange": "."}]})
-    assert "null MX" in null.error
+    assert not null.error
     twice = a("www", options={"tags": ["Team:a", "team:a"]})
     assert "must be unique" in twice.error
     deleting = plan(a("www", ttl=30, deletionRequested=True), [record(1)], RecordSetState((record_id(1),)))

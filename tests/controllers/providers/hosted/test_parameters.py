@@ -88,7 +88,7 @@ def test_name_servers_are_required(payload: dict[str, Any] | None) -> None:
         ({"nameServers": ["ns1"]}, 'nameServers[0]: found "ns1", expected an object'),
         (
             {"nameServers": [{"name": "NS1.dns.test"}]},
-            'nameServers[0].name: found "NS1.dns.test", expected a domain name; it must be lowercase',
+            'nameServers[0].name: found "NS1.dns.test", expected a domain name; it must be lowercase (use "ns1.dns.test")',
         ),
         (
             {"nameServers": [*SERVERS, *SERVERS]},

@@ -96,7 +96,7 @@ def _content(kind: str, body: Record) -> Record:
             priority = body.get("priority")
             if not isinstance(priority, int) or not 0 <= priority <= 65535:
                 raise ApiError(400, 9100, "priority is a required field for MX records.")
-            return {"content": _host(content, "MX"), "priority": priority}
+            return {"content": content if content == "." else _host(content, "MX"), "priority": priority}
         case "CNAME" | "NS":
             return {"content": _host(content, kind)}
         case "TXT":
@@ -115,7 +115,7 @@ def _address(kind: str, content: Any) -> str:
 
 
 def _host(content: Any, kind: str) -> str:
-    if not isinstance(content, str) or not re.fullmatch(r"[A-Za-z0-9_.-]{1,254}", content) or content == ".":
+    if not isinstance(content, str) or not re.fullmatch(r"[A-Za-z0-9_./-]{1,254}", content) or content == ".":
         raise ApiError(400, 9007, f"Content for {kind} record is invalid.")
     return content.rstrip(".").lower()
 

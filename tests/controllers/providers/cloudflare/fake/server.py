@@ -49,6 +49,7 @@ class FakeCloudflare:
         app.add_routes(
             [
                 web.get(f"{PREFIX}/user/tokens/verify", self._handler(self._verify)),
+                web.get(f"{PREFIX}/accounts/{{account}}/tokens/verify", self._handler(self._verify)),
                 web.get(f"{PREFIX}/accounts", self._handler(self._accounts)),
                 web.get(f"{PREFIX}/zones", self._handler(self._zones)),
                 web.post(f"{PREFIX}/zones", self._handler(self._create_zone)),
@@ -143,6 +144,8 @@ class FakeCloudflare:
         return token
 
     def _verify(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
+        if request.match_info.get("account") != (token.accounts[0] if token.account_owned else None):
+            raise ApiError(401, INVALID_TOKEN.code, INVALID_TOKEN.message)
         result = {"id": token.id, "status": token.status}
         for name in ("expires_on", "not_before"):
             if getattr(token, name) is not None:

@@ -50,6 +50,7 @@ class Token:
     expires_on: str | None = None
     not_before: str | None = None
     may_write: bool = True
+    account_owned: bool = False
 
 
 @dataclass
