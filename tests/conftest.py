@@ -25,8 +25,8 @@ settings.load_profile("dns-api")
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers() -> int:
-    """Use two workers per core for `-n auto`, because controller tests spend much of their time waiting."""
-    return 2 * (os.cpu_count() or 1)
+    """Use one more worker than there are cores for `-n auto`, because controller tests spend much of their time waiting."""
+    return (os.cpu_count() or 1) + 1
 
 
 def pytest_runtest_setup() -> None:

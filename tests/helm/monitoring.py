@@ -112,11 +112,11 @@ def _seconds(text: str) -> float:
 
 
 FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
-    "DnsApiNobodyLeads": (InjectedFault("dns_api_leader_election_master_status"),),
+    "DnsApiNoLeader": (InjectedFault("dns_api_leader_election_master_status"),),
     "DnsApiNamespaceDeletionBlocked": (
         InjectedFault("aggregator_unavailable_apiservice", {"name": "v1alpha1.endpoint.route53.dns.appthrust.io"}, 1),
     ),
-    "DnsApiTwoLead": (InjectedFault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
+    "DnsApiMultipleLeaders": (InjectedFault("dns_api_leader_election_master_status", {"pod": "another"}, 1),),
     "DnsApiReconcilesFail": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Forbidden"}, grows=10),),
     # One key keeps failing at the work queue's maximum backoff.
     "DnsApiUnexpectedErrors": (InjectedFault("dns_api_reconcile_errors_total", {"kind": "Unexpected"}, grows=0.2),),
@@ -126,14 +126,14 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
         InjectedFault("dns_api_provider_calls_total", {"code": "Unavailable"}, grows=3),
     ),
     "DnsApiDriftRepaired": (InjectedFault("dns_api_drift_repairs_total", {"provider": "route53"}, grows=1),),
-    "DnsApiChangeHeld": (InjectedFault("dns_api_change_guard_held_zones", value=1),),
+    "DnsApiChangeBlocked": (InjectedFault("dns_api_change_guard_held_zones", value=1),),
     "DnsApiNotProgrammed": (
         InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderConflict"}, 1801),
     ),
     # The object predates the manager's start, so no counter increases.
-    "DnsApiObjectsNotUnderstood": (InjectedFault("dns_api_informer_undecodable_objects", {"resource": "zones"}, 1),),
+    "DnsApiInvalidObjects": (InjectedFault("dns_api_informer_undecodable_objects", {"resource": "zones"}, 1),),
     # One manager keeps failing at the informer's maximum backoff.
-    "DnsApiFollowingFails": (
+    "DnsApiWatchFailures": (
         InjectedFault("dns_api_informer_failures_total", {"resource": "zones", "error": "Forbidden"}, grows=6.1),
     ),
     "DnsApiNameServersGone": (InjectedFault("dns_api_server_zones", value=None),),

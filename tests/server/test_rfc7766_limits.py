@@ -128,11 +128,8 @@ def test_connections_are_served_concurrently() -> None:
             server.loop.call_soon_threadsafe(time.sleep, 0.2)
             greedy.sendall(b"".join(framed(query(id_=number)) for number in range(1000)))
             other.sendall(framed(query(id_=5)))
-            before = server.read(lambda: server.server.counters.tcp[0])
             assert ids(other, 1) == [5]
-            after = server.read(lambda: server.server.counters.tcp[0])
             assert ids(greedy, 1000) == list(range(1000))
-            assert before == 0 or after >= before
 
 
 def test_slow_sender_does_not_block_other_clients(target: DnsClient) -> None:

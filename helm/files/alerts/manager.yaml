@@ -1,6 +1,6 @@
 - name: dns-api-manager
   rules:
-  - alert: DnsApiNobodyLeads
+  - alert: DnsApiNoLeader
     expr: sum(dns_api_leader_election_master_status) < 1 or absent(dns_api_leader_election_master_status)
     for: 5m
     labels:
@@ -21,7 +21,7 @@
         network path from the API server. If that will take long, run `kubectl delete apiservices -l app.kubernetes.io/name=dns-api`.
         These APIs store nothing, so no records are lost. Recreate them afterwards with `helm upgrade` or `kubectl apply -k`. Do not
         remove namespace finalizers.
-  - alert: DnsApiTwoLead
+  - alert: DnsApiMultipleLeaders
     expr: sum(dns_api_leader_election_master_status) > 1
     for: 2m
     labels:
@@ -66,7 +66,7 @@
     annotations:
       summary: Records at {{ $labels.provider }} are repeatedly being changed outside dns-api.
       description: Identify and stop the other writer. dns-api reverts each change.
-  - alert: DnsApiChangeHeld
+  - alert: DnsApiChangeBlocked
     expr: max(dns_api_change_guard_held_zones) > 0
     for: 30m
     labels:
@@ -85,14 +85,14 @@
         Find the object with `kubectl get zones,recordsets -A -o wide` and follow the runbook for its reason. NotJudged means that
         no controller has reported on it, so check the manager logs. You can use the reason label to route user errors to the
         object's owner.
-  - alert: DnsApiObjectsNotUnderstood
+  - alert: DnsApiInvalidObjects
     expr: max by (resource) (dns_api_informer_undecodable_objects) > 0
     labels:
       severity: warning
     annotations:
       summary: Some {{ $labels.resource }} cannot be decoded, so their last valid state is in use.
       description: Find the objects in the manager logs. Check whether the CRDs are newer than the manager.
-  - alert: DnsApiFollowingFails
+  - alert: DnsApiWatchFailures
     expr: sum by (resource) (rate(dns_api_informer_failures_total[10m])) > 0.1
     for: 15m
     labels:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from time import monotonic
+
+import pytest
 
 from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.fake_name_server import FakeNameServer
@@ -52,6 +55,7 @@ async def test_manifest_is_owned_by_source_zone_unit(env: Harness) -> None:
     assert hosted["spec"]["source"] == {"name": "zone", "uid": unit.meta.uid, "generation": 1}
 
 
+@pytest.mark.parametrize("intervals", [replace(INTERVALS, pending_s=5.0, outage_s=5.0)])
 async def test_edit_updates_only_its_own_status_entry(env: Harness) -> None:
     await served_zone(env, "www", "mail", "ftp")
     await env.wait_until_idle()
