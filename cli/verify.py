@@ -166,7 +166,8 @@ def compare(
     """Yield a row for each record set and server."""
     for claim, each in zip(claims, desired, strict=True):
         question = build_question(claim.spec.name, claim.spec.type.code, Fqdn(probe_round.zone), probe_round.label)
-        for server, answer in probe_round.answers_for(question):
+        for server, received in probe_round.answers_for(question):
+            answer = each.comparable(received)
             yield ComparisonRow(
                 server, each, compare_records(each, [(server, answer)], require_all=True).programmed, answer
             )

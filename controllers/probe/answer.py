@@ -73,7 +73,8 @@ class Answer:
 
     `values` holds the records of the queried type and `ttl_s` the largest TTL. For ALIAS, `chain` lists the CNAME
     targets and `values` the records at its end. For REFERRAL, `cut` is the delegated name, `values` its name
-    servers and `glue` the queried name's glue addresses (RFC 9471).
+    servers and `glue` the queried name's glue addresses (RFC 9471). `txt_records` has TXT data in zone file syntax,
+    which unlike `values` keeps string boundaries.
     """
 
     outcome: AnswerKind
@@ -83,6 +84,7 @@ class Answer:
     chain: tuple[str, ...] = ()
     cut: str | None = None
     glue: frozenset[str] = frozenset()
+    txt_records: frozenset[str] = frozenset()
 
     @property
     def code(self) -> str:
@@ -123,7 +125,8 @@ def parse_answer(message: dns.message.Message, question: Question, zone: str) ->
     if chain:
         return Answer(AnswerKind.ALIAS, rcode, values, ttl_s, chain)
     if values:
-        return Answer(AnswerKind.DATA, rcode, values, ttl_s)
+        txt = found if found and question.type == dns.rdatatype.TXT else ()
+        return Answer(AnswerKind.DATA, rcode, values, ttl_s, txt_records=frozenset(each.to_text() for each in txt))
     return Answer(AnswerKind.NO_NAME if code == dns.rcode.NXDOMAIN else AnswerKind.NO_DATA, rcode)
 
 

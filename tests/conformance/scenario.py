@@ -29,12 +29,13 @@ class Scenario:
 
     def record_set(self, owner: str, rdtype: str, body: Object, **fields: object) -> Object:
         name = f"{owner.replace('_', 'u').replace('/', 's').replace('@', 'apex').replace('*', 'wildcard')}-{rdtype.lower()}.{self.domain}"
+        records = body if "rdata" in body else {rdtype.lower(): body}
         spec = {"zoneRef": key_of(self.zone), "provider": self.zone["spec"]["provider"], "name": owner, "type": rdtype}
         return {
             "apiVersion": RECORD_SETS.api_version,
             "kind": RECORD_SETS.kind,
             "metadata": {"namespace": OWNER, "name": name},
-            "spec": {**spec, "ttl": TTL, rdtype.lower(): body, **fields},
+            "spec": {**spec, "ttl": TTL, **records, **fields},
         }
 
     def a(self, owner: str, *addresses: str, **fields: object) -> Object:

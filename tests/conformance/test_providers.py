@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+import dns.rdata
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, PROVIDERS, RECORD_SETS
@@ -18,7 +19,9 @@ from ownership.naming import OwnerID
 from tests.conformance.drivers import DRIVERS, CloudDriver, Object, rrset
 from tests.conformance.harness import Harness, start_harness
 from tests.conformance.scenario import Scenario
+from tests.zonemodel.samples import EXTENDED_SAMPLES
 from zonemodel.name import Fqdn
+from zonemodel.records import RecordType, decode_rrset
 
 OLD, NEW, FOREIGN = "192.0.2.1", "192.0.2.2", "198.51.100.1"
 UNAVAILABLE = ("False/ProviderUnavailable", "Unknown/ProviderUnavailable")
@@ -62,6 +65,17 @@ SAMPLES: dict[str, tuple[str, Sample, Sample]] = {
         ({"nameServers": ["ns1.example.org", "ns2.example.org"]}, ["ns1.example.org.", "ns2.example.org."]),
         ({"nameServers": ["ns3.example.org"]}, ["ns3.example.org."]),
     ),
+}
+
+
+def sample(rdtype: str, text: str) -> Sample:
+    fields = decode_rrset(RecordType(rdtype), [dns.rdata.from_text("IN", rdtype, text).to_digestable()])
+    return fields.get(rdtype.lower(), fields), [text]
+
+
+SAMPLES |= {
+    rdtype: ("child" if rdtype == "DS" else rdtype.lower(), sample(rdtype, old), sample(rdtype, new))
+    for rdtype, (old, new) in EXTENDED_SAMPLES.items()
 }
 
 
@@ -111,6 +125,9 @@ def test_every_advertised_type_is_created_updated_and_deleted(harness: Harness, 
     providers = {each["metadata"]["name"]: each for each in harness.list_objects(PROVIDERS)}
     versions = providers[case.zone["spec"]["provider"]["name"]]["spec"]["versions"]
     types = {each for version in versions for each in version["recordSet"]["supportedTypes"]}
+    types |= {each for version in versions for each in version["recordSet"].get("extendedTypes", ())}
+    if "*" in types:
+        types = {*RecordType, "TYPE65280"}
     assert types
     assert types <= SAMPLES.keys(), "add a sample for every advertised type"
     case.publish(case.zone)
@@ -143,6 +160,40 @@ def test_unusual_names_and_null_mx_converge(case: Scenario) -> None:
     before = revisions(case)
     case.reconcile()
     assert revisions(case) == before
+
+
+@all_except("cloudflare")  # It may split strings differently.
+def test_txt_rdata_keeps_string_boundaries_and_octets(case: Scenario) -> None:
+    for text in (r'"txtvers=1" "path=/\255"', r'"txtvers=1path=" "/\255"'):
+        case.publish(case.zone, case.record_set("sd", "TXT", {"rdata": [text]}))
+        assert case.lookup("sd", "TXT") == rrset("TXT", text)
+
+
+@pytest.mark.parametrize("provider", ["hosted"])
+def test_non_ascii_txt_value_is_served_as_utf8(case: Scenario) -> None:
+    case.publish(case.zone, case.record_set("greeting", "TXT", {"values": ["grüezi"]}))
+    assert case.lookup("greeting", "TXT") == rrset("TXT", r'"gr\195\188ezi"')
+
+
+@clouds
+def test_unsupported_type_error_names_the_type_and_provider(harness: Harness, case: Scenario, provider: str) -> None:
+    with pytest.raises(Invalid, match=f"DNAME.*{provider}"):
+        harness.apply(case.record_set("old", "DNAME", {"rdata": ["example.net."]}))
+    if provider == "cloudflare":
+        with pytest.raises(Invalid, match=r"cloudflare.*rdata for TXT"):
+            harness.apply(case.record_set("sd", "TXT", {"rdata": ['"a" "b"']}))
+
+
+@clouds
+def test_extended_types_are_updated_and_deleted_with_ownership(harness: Harness, case: Scenario) -> None:
+    harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
+    types = ("SRV", "HTTPS", "NAPTR")
+    for step in (0, 1):
+        manifests = [case.record_set("www", each, {"rdata": [EXTENDED_SAMPLES[each][step]]}) for each in types]
+        case.publish(case.zone, *manifests)
+        assert all(case.lookup("www", each) == rrset(each, EXTENDED_SAMPLES[each][step]) for each in types)
+    case.remove(*manifests)
+    assert not any(case.lookup("www", each) for each in types)
 
 
 @all_except("external")  # It reports a different TTL in the message but does not treat it as a mismatch.

@@ -85,6 +85,8 @@ def split_fields(layout: str, text: str) -> list[int | str]:
 
     `layout` has one letter per field: `i` for an integer, `n` for a name, `q` for a quoted string and `r` for the rest.
     """
+    if text.startswith("\\#"):
+        raise ValueError("the data has only the generic syntax of RFC 3597")
     tokens = iter(_TOKEN.findall(text))
     values: list[int | str] = []
     for kind in layout:
@@ -108,7 +110,7 @@ _FORMATTERS: Final[dict[str, Callable[[Any], str]]] = {
     "i": lambda number: str(int(number)),
     "n": lambda name: absolute_name(str(name)),
     "q": lambda text: '"{}"'.format(re.sub(r'["\\]', r"\\\g<0>", text or "")),
-    "r": lambda text: str(text or ""),
+    "r": lambda text: "" if text is None else str(text),
 }
 
 

@@ -14,8 +14,8 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.errors import KubeError, TooLarge
 from kube.objects import ObjectKey
-from zonemodel.model import encode_canonical
-from zonemodel.records import RecordBodies
+from zonemodel.model import Model, encode_canonical
+from zonemodel.records import RecordBodies, body_field
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,9 +113,8 @@ def assign_parts(items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int
 
 def estimate_size_bytes(item: UnitRecordSet) -> int:
     """Estimate the JSON size of an item, including its result and managedFields."""
-    body = getattr(item, item.type.field, None)
-    payload = len(body.model_dump_json()) if body is not None else 0
-    payload += len(encode_canonical(item.rdata)) if item.rdata else 0
+    body = getattr(item, body_field(item.type, item))
+    payload = len(body.model_dump_json() if isinstance(body, Model) else encode_canonical(body)) if body else 0
     opaque = sum(len(str(entry)) for entry in (item.options, item.adoption) if entry)
     return _FIXED_BYTES + len(item.record_set_namespace) + len(item.record_set_name) + len(item.name) + payload + opaque
 

@@ -7,6 +7,7 @@ malformed ID raises InvalidResponseError.
 
 from __future__ import annotations
 
+import base64
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -18,9 +19,10 @@ from typing import Any, Final
 from controllers.providers.cloudflare.errors import InvalidResponseError
 from ownership.member import Member
 from zonemodel.name import to_wire
-from zonemodel.records import RecordBodies, RecordType, record_values
+from zonemodel.records import CORE_TYPES, RecordBodies, RecordType, record_values
 from zonemodel.records.caa import encode_caa
 from zonemodel.records.mx import MXRecord, encode_mx
+from zonemodel.records.rdata import canonical_rdata, join_fields, load_rdata, split_fields
 from zonemodel.records.txt import split_strings
 
 ACE_PREFIX: Final = "xn--"
@@ -209,7 +211,11 @@ def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes,
     values = record_values(record_type, bodies)
     if not values:
         raise ValueError("is missing")
-    return {_comparison_key(record_type, value): codec.format(value) for value in values}
+    records = {_comparison_key(record_type, value): codec.format(value) for value in values}
+    # A record that reads back differently would be rewritten on every reconcile.
+    if record_type not in CORE_TYPES and any(key not in codec.parse(fields) for key, fields in records.items()):
+        raise ValueError(f"the Cloudflare API cannot represent this {record_type} data exactly")
+    return records
 
 
 def member_to_value(member: Member) -> bytes | None:
@@ -222,6 +228,8 @@ def member_to_value(member: Member) -> bytes | None:
 
 
 def _comparison_key(record_type: RecordType, value: Any) -> bytes:
+    if record_type not in CORE_TYPES:
+        return canonical_rdata(record_type.code, value)
     # Cloudflare may split TXT strings differently, so they are compared by content instead of by rdata.
     return str.encode(value) if record_type is RecordType.TXT else record_type.model.to_rdata(value)
 
@@ -262,6 +270,45 @@ def _parse_caa(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
     return (encode_caa(int(match[1]), match[2].lower(), match[3]),) if match else ()
 
 
+def _fields_codec(record_type: str, layout: str, fields: str, outside_data: str = "") -> CloudflareCodec:
+    """Build a codec that maps the presentation format to the named `fields`. See `split_fields` for `layout`.
+
+    The fields belong to the record's `data` object, except for the one that `outside_data` names.
+    """
+    model, names = RecordType(record_type).model, fields.split()
+
+    def format_record(rdata: bytes) -> RecordFields:
+        data = dict(zip(names, split_fields(layout, model.to_text(rdata)), strict=True))
+        record: RecordFields = {outside_data: data.pop(outside_data)} if outside_data else {}
+        return record | {"data": data} if data else record
+
+    def parse(raw: Mapping[str, Any]) -> tuple[bytes, ...]:
+        values = [raw[name] if name == outside_data else dict(raw["data"]).get(name) for name in names]
+        values = [parse_name(str(each)) if kind == "n" else each for kind, each in zip(layout, values, strict=True)]
+        return (canonical_rdata(model.code, model.from_text(join_fields(layout, values))),)
+
+    return CloudflareCodec(format_record, parse)
+
+
+def _format_cert(rdata: bytes) -> RecordFields:
+    # The presentation format has mnemonics where the API takes numbers.
+    numbers = {"type": int.from_bytes(rdata[:2]), "key_tag": int.from_bytes(rdata[2:4]), "algorithm": rdata[4]}
+    return {"data": {**numbers, "certificate": base64.b64encode(rdata[5:]).decode()}}
+
+
+def _format_loc(rdata: bytes) -> RecordFields:
+    loc = load_rdata(RecordType("LOC").code, rdata)
+    values = []
+    for (degrees, minutes, seconds, milliseconds, sign), directions in ((loc.latitude, "NS"), (loc.longitude, "EW")):
+        values += [degrees, minutes, (seconds * 1000 + milliseconds) / 1000, directions[sign < 0]]
+    values += [cm / 100 for cm in (loc.altitude, loc.size, loc.horizontal_precision, loc.vertical_precision)]
+    return {"data": dict(zip(_LOC_FIELDS.split(), values, strict=True))}
+
+
+_LOC_FIELDS: Final = (
+    "lat_degrees lat_minutes lat_seconds lat_direction long_degrees long_minutes long_seconds long_direction "
+    "altitude size precision_horz precision_vert"
+)
 CODECS: Final[Mapping[str, CloudflareCodec]] = {
     RecordType.A: CloudflareCodec(_format_content, lambda raw: (IPv4Address(raw["content"]).packed,)),
     RecordType.AAAA: CloudflareCodec(_format_content, lambda raw: (IPv6Address(raw["content"]).packed,)),
@@ -270,8 +317,22 @@ CODECS: Final[Mapping[str, CloudflareCodec]] = {
     RecordType.MX: CloudflareCodec(_format_mx, _parse_mx),
     RecordType.CAA: CloudflareCodec(lambda caa: {"data": caa.dump()}, _parse_caa),
     RecordType.NS: CloudflareCodec(_format_content, _parse_target),
+    "SRV": _fields_codec("SRV", "iiin", "priority weight port target"),
+    "PTR": _fields_codec("PTR", "n", "content", outside_data="content"),
+    "HTTPS": _fields_codec("HTTPS", "inr", "priority target value"),
+    "SVCB": _fields_codec("SVCB", "inr", "priority target value"),
+    "DS": _fields_codec("DS", "iiir", "key_tag algorithm digest_type digest"),
+    "TLSA": _fields_codec("TLSA", "iiir", "usage selector matching_type certificate"),
+    "SSHFP": _fields_codec("SSHFP", "iir", "algorithm type fingerprint"),
+    "NAPTR": _fields_codec("NAPTR", "iiqqqn", "order preference flags service regex replacement"),
+    "CERT": CloudflareCodec(_format_cert, _fields_codec("CERT", "iiir", "type key_tag algorithm certificate").parse),
+    "DNSKEY": _fields_codec("DNSKEY", "iiir", "flags protocol algorithm public_key"),
+    "LOC": CloudflareCodec(_format_loc, _fields_codec("LOC", "iirriirrrrrr", _LOC_FIELDS).parse),
+    "OPENPGPKEY": _fields_codec("OPENPGPKEY", "r", "content", outside_data="content"),
+    "SMIMEA": _fields_codec("SMIMEA", "iiir", "usage selector matching_type certificate"),
+    "URI": _fields_codec("URI", "iiq", "priority weight target", outside_data="priority"),
 }
-"""The keys are the provider's `supportedTypes`."""
+"""The keys are the types that the provider advertises."""
 
 FULL_ZONE_TYPE: Final = "full"
 MAX_BATCH_FREE: Final = 200

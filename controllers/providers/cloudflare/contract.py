@@ -38,7 +38,7 @@ from controllers.providers.cloudflare.config import BINDING, GROUP
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.model import Model
-from zonemodel.records import RecordType
+from zonemodel.records import CORE_TYPES, RecordType
 
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
 MAX_COMMENT_CHARS: Final = 100
@@ -305,7 +305,8 @@ def provider_manifest() -> dict[str, Any]:
             )
         ),
         record_set=RecordSetContract(
-            supported_types=tuple(map(RecordType, CODECS)),
+            supported_types=CORE_TYPES,
+            extended_types=tuple(each for each in CODECS if each not in CORE_TYPES),
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Settings of a RecordSet at Cloudflare."),
                 adoption=payload_schema(RecordAdoption, "Existing Cloudflare records to adopt."),
@@ -326,8 +327,8 @@ def provider_manifest() -> dict[str, Any]:
             ),
             validation_rules=(
                 ValidationRule(
-                    rule="self.type != 'NS' && other.type != 'NS'",
-                    message="an NS record set cannot share its name with other records at Cloudflare",
+                    rule="(self.type != 'NS' && other.type != 'NS') || self.type == 'DS' || other.type == 'DS'",
+                    message="an NS record set cannot share its name with other records at Cloudflare, except DS",
                 ),
             ),
         ),

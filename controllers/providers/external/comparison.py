@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Final
 
@@ -39,6 +39,12 @@ class DesiredRecordSet:
     values: frozenset[str]
     ttl_s: int | None
     lines: tuple[str, ...]
+    exact_txt: bool = False
+    """Whether TXT string boundaries matter, in which case `values` is in zone file syntax."""
+
+    def comparable(self, answer: Answer) -> Answer:
+        """Return the answer with its values in the same form as `values`."""
+        return replace(answer, values=answer.txt_records) if self.exact_txt and answer.txt_records else answer
 
 
 def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
@@ -47,6 +53,9 @@ def build_desired(item: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     rdtype = dns.rdatatype.RdataType(item.type.code)
     rdatas = [dns.rdata.from_wire(dns.rdataclass.IN, rdtype, wire, 0, len(wire)) for wire in encode_bodies(item)]
     lines = _zone_file_lines(item, owner, rdatas)
+    if item.type is RecordType.TXT and item.rdata:
+        values = frozenset(each.to_text() for each in rdatas)
+        return DesiredRecordSet(owner, item.type, values, item.ttl, lines, exact_txt=True)
     return DesiredRecordSet(owner, item.type, frozenset(map(item.type.model.canonical_text, rdatas)), item.ttl, lines)
 
 
@@ -91,6 +100,7 @@ class RecordSetComparison:
 
 def compare_records(desired: DesiredRecordSet, answers: ServerAnswers, *, require_all: bool) -> RecordSetComparison:
     """Compare answers with the desired records. Without `require_all`, one matching server is enough."""
+    answers = [(name, desired.comparable(answer)) for name, answer in answers]
     comparisons = [(_classify_answer(desired, answer), name, answer) for name, answer in answers]
     matching = sum(match_kind is AnswerMatch.MATCH for match_kind, _, _ in comparisons)
     if comparisons and (matching == len(comparisons) or (matching and not require_all)):
@@ -107,7 +117,7 @@ def check_removed(desired: DesiredRecordSet, answers: ServerAnswers) -> Conditio
     serving = [
         (name, answer)
         for name, answer in answers
-        if (answer.values if answer.outcome is AnswerKind.DATA else answer.glue) & desired.values
+        if (desired.comparable(answer).values if answer.outcome is AnswerKind.DATA else answer.glue) & desired.values
     ]
     if serving:
         text = f"{len(serving)} of {len(answers)} servers still serve the record set: {_format_names(serving)}. Remove it from the zone."
@@ -282,7 +292,7 @@ MAX_EXTRA_RECORDS: Final = 16
 
 def lines_to_set(desired: DesiredRecordSet, answers: Iterable[Answer]) -> tuple[str, ...]:
     """Return the desired zone file lines, followed by comments listing the records to remove."""
-    found = list(answers)
+    found = list(map(desired.comparable, answers))
     lines = [*desired.lines]
     aliases = {answer.chain[0] for answer in found if answer.outcome is AnswerKind.ALIAS}
     lines += (f"{REMOVE_PREFIX}{desired.owner}. CNAME {target}." for target in sorted(aliases))
@@ -303,6 +313,6 @@ def lines_to_remove(desired: DesiredRecordSet) -> tuple[str, ...]:
 def _extra_records(desired: DesiredRecordSet, answers: Sequence[Answer]) -> set[str]:
     served = {value for answer in answers if answer.outcome is AnswerKind.DATA for value in answer.values}
     return {
-        f"{desired.owner}. {desired.type} {desired.type.model.zone_file_text(value)}"
+        f"{desired.owner}. {desired.type} {value if desired.exact_txt else desired.type.model.zone_file_text(value)}"
         for value in served - desired.values
     }

@@ -17,9 +17,10 @@ from typing import Any, Final, NamedTuple
 
 from kube.objects import ObjectKey
 from ownership.member import Member
-from zonemodel.records import RecordBodies, RecordType, record_values
+from zonemodel.records import RecordBodies, RecordType, body_field, record_values
 from zonemodel.records.caa import CAARecord
 from zonemodel.records.model import MAX_STRING_OCTETS, absolute_name
+from zonemodel.records.rdata import RdataModel
 from zonemodel.records.txt import split_strings
 
 UNESCAPED_OCTETS: Final = frozenset(b"abcdefghijklmnopqrstuvwxyz0123456789-_*/")
@@ -76,6 +77,7 @@ MAX_VALUE_CHARS: Final = 4000
 """Limit on an encoded value ("ResourceRecord" in the Route 53 API Reference)."""
 _STRING: Final = re.compile(r'"((?:[^"\\]|\\.)*)"\s*', re.DOTALL)
 _CAA: Final = re.compile(r'\s*([0-9]{1,3})\s+([A-Za-z0-9]+)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))\s*\Z', re.DOTALL)
+_ESCAPE: Final = re.compile(r"\\(?:([0-9]{3})|.)")
 _OCTAL: Final = re.compile(r"[0-3][0-7]{2}")
 _PRINTABLE: Final = re.compile(r"[ -~]*\Z")
 
@@ -107,13 +109,18 @@ def format_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, .
     codec = CODECS.get(record_type)
     if codec is None:
         raise ValueError(f"type: the Route 53 provider does not support {record_type} records")
-    values = tuple(starmap(codec.format, enumerate(record_values(record_type, bodies))))
+    body = body_field(record_type, bodies)
+    if body == "rdata":
+        codec, records = _presentation_codec(record_type), RdataModel(record_type.code).values(bodies.rdata or ())
+    else:
+        records = record_values(record_type, bodies)
+    values = tuple(starmap(codec.format, enumerate(records)))
     if not values:
-        raise ValueError(f"{record_type.field}: must have at least one value")
+        raise ValueError(f"{body}: must have at least one value")
     max_length = max(map(len, values))
     if max_length > MAX_VALUE_CHARS:
         raise ValueError(
-            f"{record_type.field}: each value must be at most {MAX_VALUE_CHARS} characters "
+            f"{body}: each value must be at most {MAX_VALUE_CHARS} characters "
             f"including quotes and escapes, got {max_length}"
         )
     return values
@@ -216,6 +223,24 @@ def _parse_caa(text: str) -> tuple[int, str, bytes]:
     return int(match[1]), match[2].lower(), value
 
 
+def _presentation_codec(record_type: RecordType) -> Route53Codec:
+    """Build the codec for values in zone file syntax, in which Route 53 uses octal instead of decimal escapes."""
+    model = RdataModel(record_type.code)
+
+    def format_value(index: int, rdata: bytes) -> str:
+        text = model.to_text(rdata)
+        if text.startswith("\\#"):
+            raise ValueError(f"record {index} needs the generic syntax of RFC 3597, which Route 53 does not support")
+        return _ESCAPE.sub(lambda match: f"\\{int(match[1]):03o}" if match[1] else match[0], text)
+
+    def parse(value: str) -> str:
+        text = _ESCAPE.sub(lambda match: f"\\{int(match[1], 8):03}" if match[1] else match[0], value)
+        return model.to_text(model.from_text(text))
+
+    return Route53Codec(format_value, parse)
+
+
+_PRESENTATION_TYPES: Final = ("SRV", "PTR", "HTTPS", "SVCB", "DS", "TLSA", "SSHFP", "NAPTR", "SPF")
 CODECS: Final[Mapping[str, Route53Codec]] = {
     RecordType.A: Route53Codec(lambda _, address: str(IPv4Address(address)), IPv4Address),
     RecordType.AAAA: Route53Codec(lambda _, address: str(IPv6Address(address)), IPv6Address),
@@ -224,8 +249,9 @@ CODECS: Final[Mapping[str, Route53Codec]] = {
     RecordType.MX: Route53Codec(lambda _, mx: f"{mx.preference} {absolute_name(mx.exchange)}", _parse_mx),
     RecordType.CAA: Route53Codec(_format_caa, _parse_caa),
     RecordType.NS: Route53Codec(lambda _, name: f"{name}.", parse_name),
+    **{each: _presentation_codec(each) for each in map(RecordType, _PRESENTATION_TYPES)},
 }
-"""The keys are the provider's `supportedTypes`."""
+"""The keys are the types that the provider advertises."""
 
 
 _SIMPLE_ROUTING_FIELDS: Final = frozenset({"Name", "Type", "TTL", "ResourceRecords", "AliasTarget"})
@@ -305,6 +331,11 @@ def build_alias_record(
     """Build an alias record set. Raises ValueError if the target name is invalid."""
     target = {"HostedZoneId": hosted_zone_id, "DNSName": dns_name, "EvaluateTargetHealth": evaluate_target_health}
     return parse_record({"Name": f"{key.name}.", "Type": key.type, "AliasTarget": target})
+
+
+def txt_strings(record: Route53Record) -> set[tuple[bytes, ...]]:
+    """Return the character-strings of each TXT value. `content` ignores their boundaries."""
+    return {tuple(map(_unquote, _STRING.findall(each["Value"]))) for each in record.raw["ResourceRecords"]}
 
 
 def fingerprint(record: Route53Record) -> str:

@@ -450,7 +450,8 @@ def provider_manifest() -> dict[str, Any]:
             )
         ),
         record_set=RecordSetContract(
-            supported_types=tuple(map(RecordType, CODECS)),
+            supported_types=CORE_TYPES,
+            extended_types=("TXT", "MX", "CAA", *(each for each in CODECS if each not in CORE_TYPES)),
             schemas=RecordSetSchemas(
                 options=payload_schema(Options, "Route 53 settings of the record set."),
                 adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),

@@ -46,7 +46,13 @@ def meta(namespace: str, name: str, **overrides: Any) -> dict[str, Any]:
 
 def provider(**version: Any) -> Provider:
     """Build a Provider with a single version."""
-    contract = {"name": "v1alpha1", "served": True, "storage": True, "recordSet": {"supportedTypes": TYPES}, **version}
+    contract = {
+        "name": "v1alpha1",
+        "served": True,
+        "storage": True,
+        "recordSet": {"supportedTypes": TYPES, "extendedTypes": ["DNAME", "DS"]},
+        **version,
+    }
     spec = {"display": {"name": "Hosted"}, "versions": [contract]}
     return parse_provider({"metadata": {"name": PROVIDER["name"]}, "spec": spec})
 
@@ -55,7 +61,7 @@ def two_versions(
     served: Mapping[str, Any] | None = None, storage: Mapping[str, Any] | None = None, generation: int = 1
 ) -> Provider:
     """Build a Provider that serves v1alpha1 and stores v2."""
-    record_set = {"supportedTypes": TYPES}
+    record_set = {"supportedTypes": TYPES, "extendedTypes": ["DNAME", "DS"]}
     versions = [
         {"name": "v1alpha1", "served": True, "storage": False, "recordSet": record_set, **(served or {})},
         {"name": "v2", "served": True, "storage": True, "recordSet": record_set, **(storage or {})},

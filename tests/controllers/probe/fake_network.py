@@ -80,7 +80,7 @@ def authoritative_reply(
     zone: dns.zone.Zone, name: dns.name.Name, kind: dns.rdatatype.RdataType, reply: dns.message.Message
 ) -> dns.message.Message:
     assert zone.origin is not None
-    cut = name
+    cut = name.parent() if kind == dns.rdatatype.DS and name != zone.origin else name
     while cut != zone.origin:
         if (delegation := zone.get_rrset(cut, dns.rdatatype.NS)) is not None:
             reply.authority.append(delegation)

@@ -50,7 +50,8 @@ _CONFLICTING_TYPES: Final[dict[RecordType, frozenset[RecordType]]] = {
     RecordType.A: frozenset({RecordType.CNAME, RecordType.NS}),
     RecordType.AAAA: frozenset({RecordType.CNAME, RecordType.NS}),
     RecordType.CNAME: frozenset({RecordType.A, RecordType.AAAA, RecordType.NS}),
-    RecordType.NS: ALL_TYPES - {RecordType.NS},
+    RecordType.NS: ALL_TYPES - {RecordType.NS, RecordType.DS},
+    RecordType.DS: frozenset(),
 }
 _DEFAULT_CONFLICTING_TYPES: Final = frozenset({RecordType.NS})
 

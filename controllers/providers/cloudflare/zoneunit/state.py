@@ -44,7 +44,7 @@ from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
 from kube.timestamp import format_micro_time
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.records import RecordType
+from zonemodel.records import RecordType, body_field
 
 _FINGERPRINT_DIGITS: Final = 16
 
@@ -124,7 +124,7 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     try:
         records = tuple(DesiredRecord(value, fields) for value, fields in format_records(source.type, source).items())
     except ValueError as error:
-        errors.append(f"{source.type.field}: {error}")
+        errors.append(f"{body_field(source.type, source)}: {error}")
     if isinstance(adoption_ids, str) or isinstance(options, str) or errors:
         return DesiredRecordSet(
             source, source.key, name, None, adoption_ids if isinstance(adoption_ids, tuple) else (), "; ".join(errors)

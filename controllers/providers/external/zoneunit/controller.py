@@ -51,6 +51,7 @@ from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
+from zonemodel.records import body_field
 
 PROBE_PENDING: Final = condition_unknown(Reason.RECONCILING, "Querying the zone's name servers.")
 CLASS_NOT_ACCEPTED: Final = condition_unknown(
@@ -95,7 +96,7 @@ def _build_item_result(ctx: ReconcileContext, item: UnitRecordSet) -> ItemResult
     try:
         desired = build_desired(item, ctx.domain)
     except ValueError as error:
-        return invalid_item_result(f"{item.type.field}: {error}")
+        return invalid_item_result(f"{body_field(item.type, item)}: {error}")
     probe_round = ctx.probe_round
     answers = []
     if probe_round is not None:

@@ -19,6 +19,7 @@ from controllers.providers.route53.codec import (
     Route53Record,
     batch_size,
     fingerprint,
+    txt_strings,
 )
 from controllers.providers.route53.contract import is_adoption_enabled
 from controllers.providers.route53.zoneunit.state import DesiredRecordSet, RecordSetState
@@ -149,6 +150,8 @@ def _plan_sync(
     if _has_routing_policy(existing):
         return _skip(item, current, HAS_ROUTING_POLICY)
     same = existing[0] == item.record
+    if same and item.source.rdata and item.record_key.type == "TXT":
+        same = txt_strings(existing[0]) == txt_strings(item.record)
     if current is not None and _matches_intent(current, existing):
         return (
             ItemPlan(item, ItemAction.NOOP, current, final_state=owned_state)

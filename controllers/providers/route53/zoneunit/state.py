@@ -26,7 +26,7 @@ from controllers.providers.route53.zoneclass.rules import ResolvedZoneClass
 from controllers.providers.route53.zoneunit.batch import RejectionBackoff
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
-from zonemodel.records import RecordType, present_body_fields
+from zonemodel.records import RecordType, body_field, present_body_fields
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,18 +102,17 @@ def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Re
 def _to_value_record(source: UnitRecordSet, key: RecordKey) -> Route53Record:
     if source.ttl is None:
         raise ValueError("ttl: is required unless options.alias is set")
+    body = body_field(source.type, source)
     try:
         values = format_values(source.type, source)
     except ValueError as error:
         text = str(error)
-        raise ValueError(
-            text if ":" in text and text.startswith(source.type.field) else f"{source.type.field}: {text}"
-        ) from error
+        raise ValueError(text if ":" in text and text.startswith(body) else f"{body}: {text}") from error
     record = build_record(key, source.ttl, values)
     size = Change(ChangeAction.CREATE, record, source.key).size
     if not size.fits:
         raise ValueError(
-            f"{source.type.field}: must fit the Route 53 limit of 1,000 values and 32,000 characters, "
+            f"{body}: must fit the Route 53 limit of 1,000 values and 32,000 characters, "
             f"got {size.values} values and {size.characters} characters"
         )
     return record

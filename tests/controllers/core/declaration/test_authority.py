@@ -21,6 +21,7 @@ from tests.controllers.core import build
 OK, DENIED, CONFLICT = "Accepted", "DeniedByPolicy", "RecordSetConflict"
 LABELS = {name: {"team": name} for name in "abc"}
 NAMESPACES = {ObjectKey("", name): ObjectMeta(name, labels=labels) for name, labels in LABELS.items()}
+RDATA = {"DNAME": "example.net.", "DS": "1 13 99 ab"}
 PARENT, CHILD = "a/example.com", "b/team.example.com"
 
 
@@ -71,9 +72,11 @@ class Cluster:
         return acceptance.reason
 
     def record(self, text: str, zone: str = PARENT, **metadata: Any) -> str:
-        """Create `namespace name` as an A record, or `namespace name server` as an NS record; return its reason."""
+        """Create `namespace name` (A), `namespace name server` (NS) or `namespace name TYPE`; return its reason."""
         namespace, name, *servers = text.split()
         spec: dict[str, Any] = {"type": "NS", "ns": {"nameServers": servers}} if servers else {}
+        if servers and servers[0] in RDATA:
+            spec = {"type": servers[0], "rdata": [RDATA[servers[0]]]}
         spec["zoneRef"] = {"namespace": key(zone).namespace, "name": key(zone).name}
         claim = build.record_set(f"r{len(self.records)}", name, namespace=namespace, metadata=metadata, **spec)
         self.records[claim.key] = claim
@@ -266,3 +269,35 @@ def test_plan_reports_missing_consent(cluster: Cluster, existing: bool) -> None:
     cluster.declare(CHILD)
     reasons = {each.key: each.result.reason for each in make_plan(before, cluster.world()).zones if each.result}
     assert reasons[key(CHILD)] == DENIED
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "reason"),
+    [
+        ("b old DNAME", "c x.y.old", CONFLICT),
+        ("a old DNAME", "a *.old", CONFLICT),
+        ("b @ DNAME", "a www", CONFLICT),
+        ("b old DNAME", "b old ns.test", CONFLICT),
+        ("b old DNAME", "c old", OK),
+        ("b @ DNAME", "a @", OK),
+        ("b team ns.test", "b team DS", OK),
+        ("b team ns.test", "a team DS", OK),
+        ("b team ns.test", "c team DS", CONFLICT),
+        ("b team ns.test", "a x.team DS", CONFLICT),
+    ],
+)
+def test_dname_and_ds_conflicts_do_not_depend_on_order(one: str, other: str, reason: str) -> None:
+    for first, second in ((one, other), (other, one)):
+        cluster = Cluster()
+        cluster.zone(PARENT, "b .* NS DS DNAME", "c .* A DS")
+        assert (cluster.record(first), cluster.record(second)) == (OK, reason)
+
+
+def test_child_zone_is_protected_from_foreign_dname_and_ds(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b .* NS DS", "c .* DS DNAME")
+    assert cluster.zone(CHILD) == OK
+    assert {cluster.record(each) for each in ("c @ DNAME", "c team DNAME", "c team DS")} == {CONFLICT}
+    assert (cluster.record("a team ns.test"), cluster.record("b team DS")) == (OK, OK)
+    assert cluster.record("b old DNAME") == "NotAllowedByZone"
+    assert cluster.record("c old DNAME") == OK
+    assert cluster.zone("b/x.old.example.com") != OK

@@ -12,7 +12,24 @@ from tests.controllers.providers.cloudflare.fake.errors import ADDRESS_OR_CNAME,
 
 Record = dict[str, Any]
 
-TYPES = ("A", "AAAA", "CNAME", "MX", "NS", "TXT", "CAA")
+# The read-only `content` of the types that are written through `data`.
+CONTENT_FORMATS = {
+    "SRV": "{weight:d} {port:d} {target}",
+    "HTTPS": "{priority:d} {target} {value}",
+    "SVCB": "{priority:d} {target} {value}",
+    "DS": "{key_tag:d} {algorithm:d} {digest_type:d} {digest}",
+    "TLSA": "{usage:d} {selector:d} {matching_type:d} {certificate}",
+    "SMIMEA": "{usage:d} {selector:d} {matching_type:d} {certificate}",
+    "SSHFP": "{algorithm:d} {type:d} {fingerprint}",
+    "NAPTR": '{order:d} {preference:d} "{flags}" "{service}" "{regex}" {replacement}',
+    "CERT": "{type:d} {key_tag:d} {algorithm:d} {certificate}",
+    "DNSKEY": "{flags:d} {protocol:d} {algorithm:d} {public_key}",
+    "URI": '{weight:d} "{target}"',
+    "LOC": "{lat_degrees:d} {lat_minutes:d} {lat_seconds:.3f} {lat_direction} "
+    "{long_degrees:d} {long_minutes:d} {long_seconds:.3f} {long_direction} "
+    "{altitude:.2f} {size:.2f} {precision_horz:.2f} {precision_vert:.2f}",
+}
+TYPES = ("A", "AAAA", "CNAME", "MX", "NS", "TXT", "CAA", "PTR", "OPENPGPKEY", *CONTENT_FORMATS)
 PROXIABLE = ("A", "AAAA", "CNAME")
 MAX_COMMENT_CHARS = 100
 MAX_TAGS = 20
@@ -89,6 +106,8 @@ def _tags(tags: list[str], allowed: int) -> list[str]:
 
 def _content(kind: str, body: Record) -> Record:
     data, content = body.get("data"), body.get("content")
+    if kind in CONTENT_FORMATS:
+        return _structured(kind, body)
     match kind:
         case "CAA":
             return _caa(data or {})
@@ -97,13 +116,23 @@ def _content(kind: str, body: Record) -> Record:
             if not isinstance(priority, int) or not 0 <= priority <= 65535:
                 raise ApiError(400, 9100, "priority is a required field for MX records.")
             return {"content": content if content == "." else _host(content, "MX"), "priority": priority}
-        case "CNAME" | "NS":
+        case "CNAME" | "NS" | "PTR":
             return {"content": _host(content, kind)}
-        case "TXT":
+        case "TXT" | "OPENPGPKEY":
             if not isinstance(content, str) or not content:
                 raise ApiError(400, 9106, "content for TXT record must not be empty.")
             return {"content": content}
     return {"content": _address(kind, content)}
+
+
+def _structured(kind: str, body: Record) -> Record:
+    try:
+        data = body["data"]
+        content = CONTENT_FORMATS[kind].format_map(data | {"regex": _escape(data.get("regex", ""))})
+        priority = {"priority": (data if kind == "SRV" else body)["priority"]} if kind in ("SRV", "URI") else {}
+    except (KeyError, ValueError) as error:
+        raise ApiError(400, 9101, f"Invalid data field for {kind} record: {error}.") from None
+    return {"data": data, "content": content, **priority}
 
 
 def _address(kind: str, content: Any) -> str:
@@ -141,7 +170,7 @@ def check_conflict(record: Record, others: list[Record]) -> None:
             raise ADDRESS_OR_CNAME
         if other["type"] == "CNAME" and kind in PROXIABLE:
             raise CNAME
-        if "NS" in pair and len(pair) == 2:
+        if "NS" in pair and pair - {"NS", "DS"}:
             raise NS
         if kind == other["type"] and _identity(record) == _identity(other):
             raise IDENTICAL
