@@ -37,7 +37,7 @@ spec:
             properties:
               accountID:
                 type: string
-                description: 12-digit ID of the AWS account that the credentials must belong to after all roles are assumed.
+                description: The 12-digit ID of the AWS account that the credentials must belong to after all roles are assumed.
               region:
                 type: string
                 description: AWS region for the SDK and STS calls, such as eu-central-1.

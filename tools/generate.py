@@ -1,4 +1,4 @@
-"""Generate the chart's derived files, the kustomizations and the runbooks: `python -m tools.generate`."""
+"""Generate the chart's derived files, the kustomizations, JSON Schemas and runbooks: `python -m tools.generate`."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from pathlib import Path
 
 from tools.chart import CHART, KUSTOMIZE, ROOT
 from tools.chart_files import chart_files
+from tools.json_schemas import schema_files
 from tools.kustomization import kustomize_files
 from tools.runbook import render_page
 
@@ -17,6 +18,8 @@ def files() -> Iterator[tuple[Path, str]]:
         yield CHART / name, text
     for name, text in kustomize_files():
         yield KUSTOMIZE / name, text
+    for name, text in schema_files():
+        yield ROOT / "schemas" / name, text
     yield ROOT / "docs" / "runbooks.md", render_page()
 
 

@@ -174,6 +174,8 @@ def _skip_reason(manifest: Manifest, zone: Manifest) -> str | None:
         return f"{_label(manifest)}: belongs to the Zone {_text(manifest, 'spec.zoneRef.name')}"
     if _text(manifest, "metadata.deletionTimestamp"):
         return f"{_label(manifest)}: is being deleted"
+    if target := _text(manifest, "spec.options.alias.dnsName"):
+        return f"{_label(manifest)}: a zone file cannot express its alias to {target}"
     for each in Field("", manifest).at("status.conditions").items():
         if each.child("type").text == "Accepted" and each.child("status").text == "False":
             return f"{_label(manifest)}: not accepted, {each.child('reason').text}"

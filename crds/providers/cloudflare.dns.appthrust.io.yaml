@@ -118,6 +118,21 @@ spec:
       - MX
       - CAA
       - NS
+      extendedTypes:
+      - SRV
+      - PTR
+      - HTTPS
+      - SVCB
+      - DS
+      - TLSA
+      - SSHFP
+      - NAPTR
+      - CERT
+      - DNSKEY
+      - LOC
+      - OPENPGPKEY
+      - SMIMEA
+      - URI
       schemas:
         options:
           openAPIV3Schema:
@@ -189,5 +204,5 @@ spec:
       - name: forbid-cname-coexistence
         when: self.type == 'CNAME' && other.type in ['TXT', 'MX', 'CAA']
       validationRules:
-      - rule: self.type != 'NS' && other.type != 'NS'
-        message: an NS record set cannot share its name with other records at Cloudflare
+      - rule: (self.type != 'NS' && other.type != 'NS') || self.type == 'DS' || other.type == 'DS'
+        message: an NS record set cannot share its name with other records at Cloudflare, except DS

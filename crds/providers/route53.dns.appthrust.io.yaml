@@ -121,6 +121,19 @@ spec:
       - MX
       - CAA
       - NS
+      extendedTypes:
+      - TXT
+      - MX
+      - CAA
+      - SRV
+      - PTR
+      - HTTPS
+      - SVCB
+      - DS
+      - TLSA
+      - SSHFP
+      - NAPTR
+      - SPF
       schemas:
         options:
           openAPIV3Schema:

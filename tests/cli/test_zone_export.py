@@ -223,6 +223,13 @@ def test_in_zone_name_server_addresses_are_exported() -> None:
     assert (to_wire("ns1.example.com"), 1) in exported(zone_class(nameServers=inside), zone())
 
 
+def test_alias_is_reported_without_failing_the_export() -> None:
+    alias = address("a")
+    alias["spec"] |= {"a": None, "options": {"alias": {"dnsName": "lb.test"}}}
+    (reason,) = export_zone([zone_class(), zone(), alias], ExportOptions(), 0).skipped
+    assert "alias to lb.test" in reason
+
+
 def test_unrelated_rejected_and_terminating_objects_are_skipped() -> None:
     rejected = address("c") | {
         "status": {"conditions": [{"type": "Accepted", "status": "False", "reason": "RecordSetConflict"}]}

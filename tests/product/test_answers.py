@@ -203,3 +203,22 @@ async def test_events_report_acceptance_programming_and_conflicts(harness: Harne
     assert found["type"] == "Warning"
     assert www.name in found["message"]
     assert found["related"]["name"] == ZONE
+
+
+async def test_apex_alias_resolves_a_target_in_a_classless_zone(harness: Harness) -> None:
+    child = f"0/25._x.{harness.domain}"
+    await harness.apply(zone_class(resolvers=[f"{harness.server.host}:{harness.server.port}"]))
+    await harness.apply(zone(harness.domain))
+    await harness.apply(zone(child, "child"))
+    await harness.apply(claim("lb", "A", "192.0.2.7").manifest(zone="child"))
+    await harness.until_programmed(RECORD_SETS, "lb-a")
+
+    apex = claim("@", "A", "192.0.2.7", ttl=300)
+    alias = apex.manifest()
+    alias["spec"]["options"] = {"alias": {"dnsName": f"lb.{child}"}}
+    with pytest.raises(Invalid, match="must not be combined with addresses"):
+        await harness.apply(alias)
+    del alias["spec"]["a"], alias["spec"]["ttl"]
+    await harness.apply(alias)
+    await harness.until_programmed(RECORD_SETS, apex.name)
+    harness.assert_answered([apex])

@@ -49,7 +49,7 @@ INVALID: dict[str, InvalidCase] = {
         {"spec.name", "spec.cname.target"},
     ),
     "wildcard delegation": (
-        record_set("NS", {"nameServers": ["ns1.example.net", "ns1.example.net", "ns_2.example.net"]}, name="*"),
+        record_set("NS", {"nameServers": ["ns1.example.net", "ns1.example.net", "ns2-.example.net"]}, name="*"),
         {"spec.name", "spec.ns.nameServers[1]", "spec.ns.nameServers[2]"},
     ),
     "missing fields": (

@@ -116,6 +116,15 @@ spec:
                       type: string
                       description: An IP address with an optional port (default 53).
                       pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
+              resolvers:
+                type: array
+                description: Recursive resolvers for alias targets, tried in order. Defaults to the manager's system resolvers.
+                maxItems: 8
+                x-kubernetes-list-type: set
+                items:
+                  type: string
+                  description: An IP address with an optional port (default 53).
+                  pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
               minReadyServers:
                 type: integer
                 description: How many live name servers must serve a change before it is Programmed.
@@ -140,6 +149,10 @@ spec:
                 type: string
                 description: Name of the HostedZone, in the Zone's namespace, that contains the published snapshot.
     recordSet:
+      validationRules:
+      - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || (self.spec.type in [''A'', ''AAAA''] && !(has(self.spec.a)
+          || has(self.spec.aaaa) || has(self.spec.rdata)))'
+        message: spec.options.alias requires type A or AAAA and must not be combined with addresses.
       supportedTypes:
       - A
       - AAAA
@@ -154,8 +167,19 @@ spec:
         options:
           openAPIV3Schema:
             type: object
-            description: Must be empty. The hosted provider has no RecordSet options.
-            properties: {}
+            description: Options of a hosted RecordSet.
+            properties:
+              alias:
+                type: object
+                description: Publishes the current addresses of another name in an A or AAAA RecordSet.
+                required:
+                - dnsName
+                properties:
+                  dnsName:
+                    type: string
+                    description: Absolute, lowercase name of the target. A trailing dot is optional.
+                    maxLength: 254
+                    pattern: ^([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+)([.]([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+))*[.]?$
         adoption:
           openAPIV3Schema:
             type: object
@@ -167,6 +191,12 @@ spec:
             description: Always empty for hosted RecordSets.
             properties: {}
       disableValidations:
+      - name: require-ttl
+        when: has(self.spec.options) && has(self.spec.options.alias)
+      - name: require-a-addresses
+        when: has(self.spec.options) && has(self.spec.options.alias)
+      - name: require-aaaa-addresses
+        when: has(self.spec.options) && has(self.spec.options.alias)
       - name: forbid-txt-non-printable-ascii
         when: 'true'
     recordWithdrawal:

@@ -25,6 +25,8 @@ class Intervals:
         page_retention_s: Maximum lifetime of an unreferenced snapshot page.
         rejection_retry_s: Delay before retrying a write that the API server rejected.
         resync_s: Resync period of an unchanged zone.
+        min_alias_refresh_s: Lower bound on an alias target's TTL, and the retry delay after a failed lookup.
+        max_alias_refresh_s: Upper bound on an alias target's TTL.
     """
 
     pending_s: float = 0.3
@@ -32,6 +34,8 @@ class Intervals:
     page_retention_s: float = 600.0
     rejection_retry_s: float = 30.0
     resync_s: float = 600.0
+    min_alias_refresh_s: float = 10.0
+    max_alias_refresh_s: float = 3600.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Annotated, Any, Final
 
 from pydantic import Field
 
 from controllers.api.crd import AGE, KindDefinition, PrinterColumn
-from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.endpoint import (
+    ConversionInput,
+    EndpointConversion,
+    Fragment,
+    Unconvertible,
+    convert_to_standard_records,
+)
 from controllers.api.group import HOSTED_ZONES
 from controllers.api.provider import (
     Display,
@@ -18,6 +23,7 @@ from controllers.api.provider import (
     RecordSetSchemas,
     RecordWithdrawalContract,
     RecordWithdrawalSchemas,
+    ValidationRule,
     ValidationToggle,
     ZoneClassContract,
     ZoneClassSchemas,
@@ -28,11 +34,12 @@ from controllers.api.provider import (
     payload_schema,
 )
 from controllers.providers.hosted.config import BINDING, PROVIDER_NAME, PROVIDER_VERSION
-from controllers.providers.hosted.parameters import Parameters
+from controllers.providers.hosted.parameters import Parameters, Payload
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model
-from zonemodel.records import ALL_TYPES, CORE_TYPES
+from zonemodel.name import APEX, NAME_PATTERN
+from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 
 HOSTED_ZONE: Final = KindDefinition(
     HOSTED_ZONES,
@@ -50,7 +57,20 @@ HOSTED_ZONE: Final = KindDefinition(
 )
 
 
-convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
+ENDPOINT_ALIAS_TTL_S: Final = 60
+
+
+def convert_endpoint(endpoint: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
+    """Convert an endpoint to standard records, but use A and AAAA aliases for a hostname at the apex."""
+    fragments = convert_to_standard_records(endpoint, apex_alias=True)
+    if isinstance(fragments, Unconvertible) or endpoint.name != APEX or fragments[0].cname is None:
+        return fragments
+    options = Options(alias=AliasTarget(dns_name=fragments[0].cname.target)).dump()
+    return tuple(
+        Fragment(type=each, name=APEX, ttl=ENDPOINT_ALIAS_TTL_S, options=options)
+        for each in (RecordType.A, RecordType.AAAA)
+    )
+
 
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 
@@ -65,6 +85,38 @@ class ZoneData(Model):
         str,
         Field(description="Name of the HostedZone, in the Zone's namespace, that contains the published snapshot."),
     ]
+
+
+class AliasTarget(Payload):
+    """The name whose addresses an alias publishes."""
+
+    dns_name: Annotated[
+        str,
+        Field(
+            max_length=254,
+            description="Absolute, lowercase name of the target. A trailing dot is optional.",
+            json_schema_extra={"pattern": f"^{NAME_PATTERN}[.]?$"},
+        ),
+    ]
+
+
+class Options(Payload):
+    """Options of a hosted RecordSet."""
+
+    alias: Annotated[
+        AliasTarget | None,
+        Field(description="Publishes the current addresses of another name in an A or AAAA RecordSet."),
+    ] = None
+
+
+_HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
+_HAS_DATA: Final = "has(self.spec.a) || has(self.spec.aaaa) || has(self.spec.rdata)"
+_ALIAS_RULES: Final = (
+    ValidationRule(
+        rule=f"!({_HAS_ALIAS}) || (self.spec.type in ['A', 'AAAA'] && !({_HAS_DATA}))",
+        message="spec.options.alias requires type A or AAAA and must not be combined with addresses.",
+    ),
+)
 
 
 def provider_manifest() -> dict[str, Any]:
@@ -84,9 +136,16 @@ def provider_manifest() -> dict[str, Any]:
         record_set=RecordSetContract(
             supported_types=CORE_TYPES,
             extended_types=(ALL_TYPES,),
-            disable_validations=(ValidationToggle(name="forbid-txt-non-printable-ascii", when="true"),),
+            validation_rules=_ALIAS_RULES,
+            disable_validations=(
+                *(
+                    ValidationToggle(name=name, when=_HAS_ALIAS)
+                    for name in ("require-ttl", "require-a-addresses", "require-aaaa-addresses")
+                ),
+                ValidationToggle(name="forbid-txt-non-printable-ascii", when="true"),
+            ),
             schemas=RecordSetSchemas(
-                options=empty_payload_schema("Must be empty. The hosted provider has no RecordSet options."),
+                options=payload_schema(Options, "Options of a hosted RecordSet."),
                 adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt records."),
                 status_provider_data=empty_payload_schema("Always empty for hosted RecordSets."),
             ),

@@ -17,6 +17,7 @@ from pydantic_core import ErrorDetails
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
+from controllers.probe.address import Address
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
@@ -141,6 +142,14 @@ class Parameters(Payload):
         TransferParameter,
         Field(description="Zone transfer access control and NOTIFY targets. Transfers are denied by default."),
     ] = TransferParameter()
+    resolvers: Annotated[
+        tuple[str, ...],
+        Field(
+            max_length=8,
+            description="Recursive resolvers for alias targets, tried in order. Defaults to the manager's system resolvers.",
+            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
+        ),
+    ] = ()
     min_ready_servers: Annotated[
         int,
         Field(ge=1, le=1000, description="How many live name servers must serve a change before it is Programmed."),
@@ -233,10 +242,13 @@ def _validate(parameters: Parameters) -> Iterator[FieldError]:
     yield from _validate_name_servers(parameters)
     yield from _validate_soa(parameters)
     yield from _validate_unique(
+        f"{PARAMETERS_PATH}.resolvers", parameters.resolvers, NOTIFY_DESCRIPTION, parse_address_port
+    )
+    yield from _validate_unique(
         f"{PARAMETERS_PATH}.transfer.allow", parameters.transfer.allow, ALLOW_DESCRIPTION, _parse_acl_entry
     )
     yield from _validate_unique(
-        f"{PARAMETERS_PATH}.transfer.notify", parameters.transfer.notify, NOTIFY_DESCRIPTION, _parse_notify_target
+        f"{PARAMETERS_PATH}.transfer.notify", parameters.transfer.notify, NOTIFY_DESCRIPTION, parse_address_port
     )
 
 
@@ -300,14 +312,15 @@ def _parse_acl_entry(text: str) -> object:
     return ip_network(text)
 
 
-def _parse_notify_target(text: str) -> object:
+def parse_address_port(text: str) -> Address:
+    """Parse an IP address with an optional port. Raises ValueError."""
     match = _WITH_PORT.match(text)
     if match is None:
-        return _parse_address(text), 53
+        return Address(str(_parse_address(text)))
     address, port = _parse_address(match["v6"] or match["v4"]), int(match["port"])
     if not 1 <= port <= 65535 or (match["v6"] is not None) != (address.version == 6):
         raise ValueError(text)
-    return address, port
+    return Address(str(address), port)
 
 
 def _is_cascading_error(error: ErrorDetails) -> bool:

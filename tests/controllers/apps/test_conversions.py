@@ -55,8 +55,13 @@ def test_hostname_target_converts_to_cname(conversion: EndpointConversion) -> No
     ]
 
 
+def test_hosted_apex_hostname_converts_to_aliases() -> None:
+    assert convert(HOSTED, "lb.test", name="@") == [
+        {"type": each, "name": "@", "ttl": 60, "options": {"alias": {"dnsName": "lb.test"}}} for each in ("A", "AAAA")
+    ]
+
+
 def test_only_cloudflare_allows_apex_cname() -> None:
-    assert convert(HOSTED, "lb.test", name="@") == "ApexHostname"
     assert convert(EXTERNAL, "lb.test", name="@") == "ApexHostname"
     assert isinstance(convert(CLOUDFLARE, "lb.test", name="@"), list)
 

@@ -8,8 +8,10 @@ from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnit
+from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober, ProbeScheduler
 from controllers.probe.round import Server
+from controllers.providers.hosted.alias.controller import AliasResolver
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
 from controllers.providers.hosted.zoneunit.publisher import HostedZoneWriter, PublishResult, SnapshotPublisher
@@ -37,6 +39,7 @@ from kube.client import Client
 from kube.informer import Change
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectReference
+from zonemodel.name import Fqdn
 
 CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"
@@ -53,8 +56,10 @@ class ZoneUnitReconciler:
         informers: HostedInformers,
         intervals: Intervals,
         scheduler: ProbeScheduler,
+        aliases: AliasResolver,
     ) -> None:
         self._kube = client
+        self._aliases = aliases
         self._context = context
         self._informers = informers
         self._intervals = intervals
@@ -81,6 +86,7 @@ class ZoneUnitReconciler:
         match decision.action:
             case PublishAction.IGNORE:
                 self._caches.pop(key, None)
+                self._aliases.forget(key)
                 self._withdrawals.forget(view)
                 self._reporter.forget_zone(key)
                 return None
@@ -96,7 +102,8 @@ class ZoneUnitReconciler:
         state = self._caches.setdefault(view.key, ZoneCache())
         if decision.action is PublishAction.SERVE or view.manifest is not None:
             await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
-        items = state.items.get_items(view.parts)
+        domain = Fqdn(main.spec.zone.domain_name)
+        items = self._aliases.apply(view.key, domain, state.items.get_items(view.parts), decision.resolvers)
         publication = await self._publish(view, main, decision, state, items)
         history = state.history or SnapshotHistory()
         rollout = compute_rollout(view.live, publication.manifest, history, decision.min_ready_servers)
@@ -149,6 +156,7 @@ class ZoneUnitReconciler:
         if view.manifest is not None or view.pages:
             return Requeue(DELETION_POLL_S)
         self._caches.pop(view.key, None)
+        self._aliases.forget(view.key)
         self._withdrawals.forget(view)
         await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
         return None
@@ -176,7 +184,8 @@ def setup_zone_unit_controller(
     """Create the ZoneUnit controller with its DNS probe workers, and register its watches."""
     probed: Channel[ObjectKey] = Channel()
     scheduler = ProbeScheduler("hosted", prober.probe, probed.publish, context.now)
-    reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler)
+    aliases = AliasResolver(NetworkDnsClient(), probed.publish, context.now, intervals)
+    reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler, aliases)
     controller = Controller("hosted-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
     keys = KeyMapper(context, by_domain=True)
     watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
@@ -201,4 +210,4 @@ def setup_zone_unit_controller(
     watches.on_delete(informers.hosted_zones, reconciler.forget_object)
     watches.watch(informers.hosted_zones, zones_for_hosted_zone, controller)
     watches.watch(informers.endpoint_slices, zones_for_endpoint_slice, controller)
-    return controller, *scheduler.controllers
+    return controller, *scheduler.controllers, aliases.controller

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
+from controllers.api.condition import ConditionResult
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.shared.reporter import Debouncer
@@ -50,13 +51,15 @@ class SnapshotEntry:
 
 @dataclass(frozen=True, slots=True)
 class DesiredRecordSet:
-    """A ZoneUnit item with either its snapshot entry or a validation error."""
+    """A ZoneUnit item with either its snapshot entry or an error. An alias without addresses has neither."""
 
     source: UnitRecordSet
     key: ObjectKey
     record_key: RecordKey
     entry: SnapshotEntry | None
     error: str = ""
+    unresolved: ConditionResult | None = None
+    """The Programmed condition of an alias whose addresses are unknown."""
 
 
 DesiredRecordSets = tuple[DesiredRecordSet, ...]
@@ -94,7 +97,7 @@ class Disposition(Enum):
 
     SERVED = auto()  # included as desired
     DEFERRED = auto()  # may not be updated; keeps its published records
-    INVALID = auto()  # failed validation; keeps its published records
+    INVALID = auto()  # failed validation or alias resolution; keeps its published records
     CNAME_AT_NAME_SERVER = auto()  # conflicts with a name server's addresses; keeps its published records
     DUPLICATE = auto()  # another item has the same owner name and type
     DELETING = auto()
@@ -152,7 +155,7 @@ def _add_item(
         entry = base.get(item.record_key)
     if entry is not None:
         entries[item.record_key] = entry
-    if item.entry is None:
+    if item.error:
         return Disposition.INVALID
     if _is_cname_at_name_server(item, hosts):
         return Disposition.CNAME_AT_NAME_SERVER
@@ -162,7 +165,7 @@ def _add_item(
 def _is_blocked(item: DesiredRecordSet, hosts: NameServerHosts) -> bool:
     if item.source.deletion_requested:
         return False
-    return not item.source.allowed or item.entry is None or _is_cname_at_name_server(item, hosts)
+    return not item.source.allowed or bool(item.error) or _is_cname_at_name_server(item, hosts)
 
 
 def _is_cname_at_name_server(item: DesiredRecordSet, hosts: NameServerHosts) -> bool:

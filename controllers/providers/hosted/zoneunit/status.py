@@ -210,7 +210,7 @@ class _ItemEvaluator:
             case Disposition.DEFERRED:
                 return self._deferred
             case Disposition.INVALID:
-                return invalid_item_result(item.error)
+                return ItemResult(item.unresolved) if item.unresolved else invalid_item_result(item.error)
             case Disposition.CNAME_AT_NAME_SERVER:
                 return CNAME_AT_NAME_SERVER
             case Disposition.DUPLICATE:

@@ -12,12 +12,14 @@ from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion_queue import ConvertedClass
+from controllers.probe.address import Address
 from controllers.probe.round import Server
 from controllers.providers.hosted.config import HostedConfig
 from controllers.providers.hosted.parameters import (
     ZoneHeader,
     build_header,
     evaluate_parameters,
+    parse_address_port,
     servers_without_addresses,
 )
 from controllers.providers.hosted.servers import (
@@ -204,6 +206,8 @@ class PublishDecision:
     programmed: ConditionResult | None = None
     header: ZoneHeader | None = None
     min_ready_servers: int = 1
+    resolvers: tuple[Address, ...] | None = None
+    """Resolvers for alias targets. Empty selects the system resolvers, and None pauses resolution."""
 
 
 AgeKey = tuple[str, bool, ObjectKey]
@@ -248,7 +252,14 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         )
         return _freeze(view, ACCEPTED, condition_false(Reason.PROVIDER_INVALID_REQUEST, message))
     header = build_header(parameters, domain)
-    return PublishDecision(PublishAction.SERVE, ACCEPTED, None, header, parameters.min_ready_servers)
+    return PublishDecision(
+        PublishAction.SERVE,
+        ACCEPTED,
+        None,
+        header,
+        parameters.min_ready_servers,
+        resolvers=tuple(map(parse_address_port, parameters.resolvers)),
+    )
 
 
 def _freeze(view: HostedView, accepted: ConditionResult, programmed: ConditionResult) -> PublishDecision:

@@ -60,5 +60,5 @@ def test_every_property_is_described() -> None:
 
 def test_unused_payload_schemas_are_empty() -> None:
     found = dict(schemas())
-    for name in ("zone.adoption", "recordSet.options", "recordSet.adoption"):
+    for name in ("zone.adoption", "recordSet.adoption"):
         assert found[name]["properties"] == {}

@@ -1,0 +1,1 @@
+"""Resolution of aliases in hosted zones."""

@@ -1,0 +1,88 @@
+"""Tests for aliases in hosted zones."""
+
+from __future__ import annotations
+
+import dns.message
+import dns.rcode
+import dns.rdatatype
+import dns.rrset
+import pytest
+
+from controllers.probe.address import Address
+from controllers.probe.answer import TIMED_OUT, Answer, Question
+from controllers.probe.client import NetworkDnsClient
+from controllers.providers.hosted.alias.controller import resolve_target
+from kube.objects import ObjectKey
+from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item
+from zonemodel.records import RecordType
+
+RESOLVER = Address("127.0.0.1", 5300)
+
+
+class FakeResolver:
+    """Answers at RESOLVER with a CNAME chain that ends in `addresses`, which is keyed by record type."""
+
+    def __init__(self, **addresses: str) -> None:
+        self.addresses = addresses
+        self.rcode = dns.rcode.NOERROR
+        self.recursive = True
+
+    async def query(
+        self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
+    ) -> dns.message.Message | Answer:
+        if server != RESOLVER or not recursion:
+            return TIMED_OUT
+        rdtype = dns.rdatatype.RdataType(question.type).name
+        reply = dns.message.make_response(dns.message.make_query(question.name, rdtype), self.recursive)
+        reply.set_rcode(self.rcode)
+        reply.answer.append(dns.rrset.from_text("lb.test.", 0, "IN", "CNAME", "pool.test."))
+        if rdtype in self.addresses:
+            reply.answer.append(dns.rrset.from_text("pool.test.", 3600, "IN", rdtype, self.addresses[rdtype]))
+        return dns.message.from_wire(reply.to_wire())
+
+
+async def test_alias_follows_its_target_and_survives_failure_and_restart(
+    env: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    resolver = FakeResolver(A="192.0.2.1", AAAA="2001:db8::1")
+    monkeypatch.setattr(NetworkDnsClient, "query", resolver.query)
+
+    def served() -> set[str]:
+        records = env.servers["ns-a"].records(ObjectKey(TEAM, "zone")).values()
+        return {address for each in records if each.name == "@" for address in (each.a or each.aaaa).addresses}
+
+    options = {"alias": {"dnsName": "lb.test."}}
+    aliases = [item("@", claim=each.lower(), type=each, a=None, options=options) for each in ("A", "AAAA")]
+    await env.start_servers("ns-a")
+    await env.zone_class(parameters={**PARAMETERS, "resolvers": ["127.0.0.2", str(RESOLVER)]})
+    await env.unit("zone", aliases)
+    await env.wait_until(lambda: env.is_programmed("zone", "a"))
+    assert served() == {"192.0.2.1", "2001:db8::1"}
+
+    resolver.addresses = {"A": "192.0.2.2"}
+    await env.wait_until(lambda: served() == {"192.0.2.2"} and env.is_programmed("zone", "aaaa"))
+
+    resolver.rcode = dns.rcode.SERVFAIL
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "a"), "False", "ProviderUnavailable"))
+    await env.stop("manager")
+    await env.start_manager()
+    await env.edit("zone", [*aliases, item("www")])
+    await env.wait_until(lambda: env.is_programmed("zone", "www"))
+    assert served() == {"192.0.2.2"}
+
+    resolver.rcode, resolver.addresses = dns.rcode.NOERROR, {"A": "192.0.2.3"}
+    await env.wait_until(lambda: served() == {"192.0.2.3"} and env.is_programmed("zone", "a"))
+    await env.edit("zone", [{**each, "deletionRequested": True} for each in aliases])
+    await env.wait_until(lambda: not served())
+
+
+async def test_target_without_any_address_is_a_failure() -> None:
+    lookups = await resolve_target(FakeResolver(), [RESOLVER], "lb.test")
+    assert {each.error for each in lookups.values()} == {"it has no addresses"}
+
+
+async def test_unfinished_cname_chain_is_not_an_empty_answer() -> None:
+    resolver = FakeResolver(A="192.0.2.1")
+    resolver.recursive = False
+    lookups = await resolve_target(resolver, [RESOLVER], "lb.test")
+    assert "incomplete" in lookups[RecordType.AAAA].error
