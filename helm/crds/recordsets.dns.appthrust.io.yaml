@@ -250,10 +250,10 @@ spec:
                           description: Certificate usage, such as 3 for DANE-EE.
                         selector:
                           type: integer
-                          description: 0 for the certificate, or 1 for its public key.
+                          description: Use 0 for the certificate, or 1 for its public key.
                         matchingType:
                           type: integer
-                          description: 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
+                          description: Use 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
                         certificate:
                           type: string
                           description: Certificate association data in hexadecimal.
@@ -274,7 +274,7 @@ spec:
                           description: Key algorithm, such as 4 for Ed25519.
                         fingerprintType:
                           type: integer
-                          description: 1 for SHA-1, or 2 for SHA-256.
+                          description: Use 1 for SHA-1, or 2 for SHA-256.
                         fingerprint:
                           type: string
                           description: Fingerprint in hexadecimal.

@@ -166,7 +166,7 @@ TAMPERED_PAGES = {
         "record-version is missing",
     ),
     "record of another version": (entries_json(item(value=WWW[1].replace("n=2", "n=3"))), "record-version"),
-    "record of another type": (entries_json(item(value=marker("prod", "LOC", "x"))), "record-type"),
+    "record of another type": (entries_json(item(value=marker("prod", "SOA", "x"))), "record-type"),
     "target with padding": (entries_json(item(value=WWW[1].replace("MTky", "MT=y"))), "record-target"),
     "SRV without numbers": (entries_json(item(value=marker("prod", "SRV", "x"))), "record-srv-priority"),
     "HTTPS without fields": (entries_json(item(value=marker("prod", "HTTPS", "x"))), "record-https-target-name"),

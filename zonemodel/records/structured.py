@@ -68,10 +68,10 @@ class TLSARecord(Model):
 
     usage: Annotated[int, pydantic.Field(ge=0, le=255, description="Certificate usage, such as 3 for DANE-EE.")]
     selector: Annotated[
-        int, pydantic.Field(ge=0, le=255, description="0 for the certificate, or 1 for its public key.")
+        int, pydantic.Field(ge=0, le=255, description="Use 0 for the certificate, or 1 for its public key.")
     ]
     matching_type: Annotated[
-        int, pydantic.Field(ge=0, le=255, description="0 for the full data, 1 for SHA-256, or 2 for SHA-512.")
+        int, pydantic.Field(ge=0, le=255, description="Use 0 for the full data, 1 for SHA-256, or 2 for SHA-512.")
     ]
     certificate: Annotated[str, pydantic.Field(description="Certificate association data in hexadecimal.")]
 
@@ -80,7 +80,7 @@ class SSHFPRecord(Model):
     """An SSH host key fingerprint (RFC 4255)."""
 
     algorithm: Annotated[int, pydantic.Field(ge=0, le=255, description="Key algorithm, such as 4 for Ed25519.")]
-    fingerprint_type: Annotated[int, pydantic.Field(ge=0, le=255, description="1 for SHA-1, or 2 for SHA-256.")]
+    fingerprint_type: Annotated[int, pydantic.Field(ge=0, le=255, description="Use 1 for SHA-1, or 2 for SHA-256.")]
     fingerprint: Annotated[str, pydantic.Field(description="Fingerprint in hexadecimal.")]
 
 

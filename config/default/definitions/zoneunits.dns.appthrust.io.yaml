@@ -455,12 +455,12 @@ spec:
                                 maximum: 255
                               selector:
                                 type: integer
-                                description: 0 for the certificate, or 1 for its public key.
+                                description: Use 0 for the certificate, or 1 for its public key.
                                 minimum: 0
                                 maximum: 255
                               matchingType:
                                 type: integer
-                                description: 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
+                                description: Use 0 for the full data, 1 for SHA-256, or 2 for SHA-512.
                                 minimum: 0
                                 maximum: 255
                               certificate:
@@ -492,7 +492,7 @@ spec:
                                 maximum: 255
                               fingerprintType:
                                 type: integer
-                                description: 1 for SHA-1, or 2 for SHA-256.
+                                description: Use 1 for SHA-1, or 2 for SHA-256.
                                 minimum: 0
                                 maximum: 255
                               fingerprint:
