@@ -54,7 +54,7 @@ class ZoneFileSource:
                 try:
                     self._serve(file, await asyncio.to_thread(self._read, file))
                     self._broken.pop(file, None)
-                except (ZoneFileError, InvalidZoneError) as error:
+                except Exception as error:  # noqa: BLE001 - one file must never prevent the others from reloading
                     self._broken[file] = str(error)
                     log.error(
                         "Cannot reload master file; keeping the previous zone.", file=str(file.path), reason=str(error)

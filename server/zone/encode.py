@@ -10,7 +10,7 @@ from server.zone.lookup import LookupResult, negative_soa
 from server.zone.table import AUTHORITATIVE, Answer, Trim, encode_headers
 from zonemodel import rdtype
 from zonemodel.name import WireName
-from zonemodel.rrset import RRset
+from zonemodel.rrset import RRset, answer_octets
 
 _HEADER: Final = 12
 _QUESTION_TAIL: Final = 4
@@ -168,12 +168,13 @@ def encode_reply(
 
 def encode_single_rrset(rrset: RRset, known_suffix: WireName, exact: bool) -> Answer:
     """Encode a positive answer that consists of one RRset owned by the QNAME."""
-    count = len(rrset.rdatas)
-    headers = encode_headers(AUTHORITATIVE, count, 0, 0)
-    if rrset.rdtype in COMPRESSIBLE_LAYOUTS:
+    if rrset.rdtype in COMPRESSIBLE_LAYOUTS or (
+        len(rrset.rdatas) > 1 and answer_octets(rrset.rdatas) > _MAX_MESSAGE_OCTETS
+    ):
         encoder = AnswerEncoder(known_suffix, exact=exact)
-        encoder.add(rrset, rrset.owner)
-        return Answer(headers, bytes(encoder.body), encoder.relocation_mask)
+        count = encoder.add(rrset, rrset.owner)
+        return Answer(encode_headers(AUTHORITATIVE, count, 0, 0), bytes(encoder.body), encoder.relocation_mask)
+    headers = encode_headers(AUTHORITATIVE, len(rrset.rdatas), 0, 0)
     head = _OWNER_POINTER + rrset.rdtype.to_bytes(2, "big") + b"\x00\x01" + rrset.ttl_s.to_bytes(4, "big")
     return Answer(headers, b"".join([head + len(rdata).to_bytes(2, "big") + rdata for rdata in rrset.rdatas]))
 

@@ -168,7 +168,7 @@ def check_rrset_size(zone: ParsedZone) -> Iterator[Finding]:
         octets = answer_octets(tuple({record.canonical: record.rdata for record in records}.values()))
         if octets > MAX_ANSWER_OCTETS:
             problem = f"{format_name(owner)} {format_type(rrtype)} needs {octets} octets in a message"
-            yield error(records[0].location, f"{problem}; the maximum is {MAX_ANSWER_OCTETS}")
+            yield warning(records[0].location, f"{problem}; queries for it can fail above {MAX_ANSWER_OCTETS}")
 
 
 def check_below_dname(zone: ParsedZone) -> Iterator[Finding]:

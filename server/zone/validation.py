@@ -82,9 +82,10 @@ def _check_below_dname(index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) 
     return None
 
 
-def _check_rrset_size(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
+def _check_record_size(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
+    """Reject a record that no message can hold. An oversized RRset is valid, because a transfer can split it."""
     for type_, rrset in rrsets.items():
-        octets = answer_octets(rrset.rdatas)
+        octets = answer_octets([max(rrset.rdatas, key=len, default=b"")])
         if octets > MAX_ANSWER_OCTETS:
             return f"{format_name(owner)} {format_type(type_)} needs {octets} octets in a message; the maximum is {MAX_ANSWER_OCTETS}"
     return None
@@ -102,6 +103,6 @@ _RULES: Final[tuple[Rule, ...]] = (
     _check_cname_exclusive,
     _check_singleton_types,
     _check_below_dname,
-    _check_rrset_size,
+    _check_record_size,
     _check_nsec3_iterations,
 )

@@ -70,11 +70,6 @@ ERRORS = {
         1,
         "the signature of www.shop.test. A expired at 2020-01-01T00:00:00+00:00",
     ),
-    "oversized RRset": (
-        "".join(f'big IN TXT "{number:03}{"x" * 250}"\n' for number in range(300)),
-        0,
-        "big.shop.test. TXT needs 79800 octets in a message",
-    ),
 }
 
 
@@ -115,6 +110,11 @@ WARNINGS = {
         "one IN NS ns.two\ntwo IN NS ns.elsewhere.example.\n",
         0,
         "the name server ns.two.shop.test. of one.shop.test. is in a sibling zone",
+    ),
+    "oversized RRset": (
+        "".join(f'big IN TXT "{number:03}{"x" * 250}"\n' for number in range(300)),
+        0,
+        "big.shop.test. TXT needs 79800 octets in a message",
     ),
     "missing trailing dot": ("www IN CNAME ns1.shop.test\n", 0, "add a trailing dot if you meant ns1.shop.test."),
     "address as target": ("@ IN MX 10 192.0.2.1\n", 0, "got the address 192.0.2.1"),

@@ -284,10 +284,24 @@ def test_unreadable_file_raises_zone_file_error(tmp_path: Path) -> None:
         read_zone_file(tmp_path, None)
 
 
-def test_invalid_utf8_error_suggests_escape(tmp_path: Path) -> None:
-    (tmp_path / "zone").write_bytes(HEAD.encode() + b"a TXT caf\xe9\n")
-    with pytest.raises(ZoneFileError, match=r"zone:4: the octet 0xe9 is not UTF-8; write it as \\233"):
-        read_zone_file(tmp_path / "zone", None)
+@pytest.mark.parametrize(
+    ("line", "ending"),
+    [
+        (b"TXT cafe ; caf\xe9", b"\4cafe"),
+        (b"TXT caf\xe9", b"\4caf\xe9"),
+        (b'TXT "\\\xe9\\\\\xe9"', b"\3\xe9\\\xe9"),
+        (b'URI 1 1 "caf\xe9"', b"caf\xe9"),
+        (b'CAA 0 x "caf\xe9"', b"caf\xe9"),
+        (b'HINFO a "caf\xe9"', b"caf\xe9"),
+        (b'NAPTR 1 1 a b "caf\xe9" .', b"caf\xe9\0"),
+        (b'URI 1 2 ""', b"\0\1\0\2"),
+    ],
+)
+def test_raw_octets_and_empty_uri_are_preserved(tmp_path: Path, line: bytes, ending: bytes) -> None:
+    (tmp_path / "zone").write_bytes(HEAD.encode() + b"a " + line + b"\n")
+    zone = read_zone_file(tmp_path / "zone", None)
+    assert zone.rrsets[-1].rdatas[0].endswith(ending)
+    assert zone.rrsets[-1] in parse_zone_text(format_zone_file(zone), None, "export").rrsets
 
 
 @given(st.text(st.sampled_from('a1 \t\n();"\\@.$AINTXSOC#')))

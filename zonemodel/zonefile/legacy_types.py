@@ -22,6 +22,7 @@ FieldParser = Callable[[dns.tokenizer.Tokenizer, "dns.name.Name | None"], bytes]
 """A parser for one RDATA field. The second argument is the origin for relative names."""
 
 _SERVICE_BINDINGS: Final = {64: SVCB, 65: HTTPS}
+_URI: Final = 256
 _PRIORITY_BYTES: Final = 2
 _MAX_GROUP_DIGITS: Final = 4
 _GROUPS: Final = 4
@@ -47,9 +48,20 @@ def parse_rdata(rdtype: int, tokens: dns.tokenizer.Tokenizer, origin: dns.name.N
     first = tokens.get()
     tokens.unget(first)
     if first.is_identifier() and first.value == "\\#":
-        return None
+        return _parse_generic_names(rdtype, tokens, len(layout)) if set(layout) == {_parse_name} else None
     data = b"".join(field(tokens, origin) for field in layout)
     tokens.get_eol()
+    return data
+
+
+def _parse_generic_names(rdtype: int, tokens: dns.tokenizer.Tokenizer, count: int) -> bytes:
+    """Parse generic RDATA (RFC 3597) that must consist of `count` uncompressed names."""
+    data: bytes = dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.RdataType.make(rdtype), tokens).to_wire() or b""
+    names = b""
+    for _ in range(count):
+        names += dns.name.from_wire(data, len(names))[0].to_wire() or b""
+    if names != data:
+        raise dns.exception.SyntaxError("the data must contain only uncompressed names")  # type: ignore[no-untyped-call]  # dnspython
     return data
 
 
@@ -86,7 +98,9 @@ def _parse_as_service_mode(rdtype: int, data: bytes) -> dns.rdata.Rdata:
 
 
 def format_rdata(rdtype: int, data: bytes) -> str | None:
-    """Format SVCB or HTTPS data in AliasMode, or return None for anything else. Raises FormError."""
+    """Format an empty URI, or SVCB or HTTPS in AliasMode. Return None for anything else. Raises FormError."""
+    if rdtype == _URI and len(data) == 4:
+        return f'{int.from_bytes(data[:2], "big")} {int.from_bytes(data[2:], "big")} ""'
     if rdtype not in _SERVICE_BINDINGS or not data.startswith(bytes(_PRIORITY_BYTES)):
         return None
     return "0" + _parse_as_service_mode(rdtype, data).to_text()[1:]
@@ -145,9 +159,16 @@ def _parse_algorithm(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | N
         raise dns.exception.SyntaxError(f"unknown algorithm {text!r}") from error  # type: ignore[no-untyped-call]  # dnspython
 
 
-def _parse_string(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
-    text = tokens.get().unescape_to_bytes().value
-    octets = text if isinstance(text, bytes) else text.encode()
+def _parse_octets(tokens: dns.tokenizer.Tokenizer, _origin: dns.name.Name | None) -> bytes:
+    token = tokens.get()
+    if token.is_eol_or_eof():
+        raise dns.exception.UnexpectedEnd
+    text = token.unescape_to_bytes().value
+    return text if isinstance(text, bytes) else text.encode()
+
+
+def _parse_string(tokens: dns.tokenizer.Tokenizer, origin: dns.name.Name | None) -> bytes:
+    octets = _parse_octets(tokens, origin)
     return bytes((len(octets),)) + octets
 
 
@@ -262,6 +283,7 @@ _LAYOUTS: Final[dict[int, tuple[FieldParser, ...]]] = {
     58: (_parse_name, _parse_name),  # TALINK
     104: (_uint_parser(2), _parse_hex_groups),  # NID
     106: (_uint_parser(2), _parse_hex_groups),  # L64
+    _URI: (_uint_parser(2), _uint_parser(2), _parse_octets),
     259: (_uint_parser(4), _uint_parser(4), _uint_parser(1), _parse_string, _parse_base64),  # DOA
     32768: (_uint_parser(2), _parse_algorithm, _uint_parser(1), _parse_hex),  # TA
 }

@@ -25,6 +25,7 @@ from zonemodel.zonefile.legacy_types import parse_rdata, type_number
 _MAX_QUOTED_LENGTH: Final = 100
 _TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
+_RAW_OCTET: Final = re.compile(r"\\\\|\\?([\udc80-\udcff])")
 _RDATA_SYNTAX: Final = {
     "A": "one IPv4 address such as 192.0.2.1",
     "AAAA": "one IPv6 address such as 2001:db8::1",
@@ -70,7 +71,7 @@ def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
     return _RDATA_SYNTAX.get(kind, f"{kind} record data, or \\# with a length and hexadecimal digits (RFC 3597)")
 
 
-def describe_error(error: dns.exception.DNSException) -> str:
+def describe_error(error: Exception) -> str:
     """Format a dnspython error as one readable line."""
     if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
         return "a name is relative and no origin is known; specify the origin or add $ORIGIN"
@@ -136,19 +137,17 @@ class _TtlState:
 
 
 def read_file(path: Path, name: str, location: Location | None = None) -> str:
-    """Read a UTF-8 file. Raises ZoneFileError, attributed to the $INCLUDE at `location` if it cannot be opened."""
+    """Read a file, replacing octets that are not UTF-8 with decimal escapes.
+
+    Raises ZoneFileError, attributed to the $INCLUDE at `location`, if the file cannot be opened.
+    """
     where = location or Location(name, 1)
     try:
         data = path.read_bytes()
     except OSError as error:
         raise where.error(f"cannot read {name}: {error.strerror or error}") from error
-    try:
-        return data.decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        octet = data[error.start]
-        message = f"the octet 0x{octet:02x} is not UTF-8; write it as \\{octet:03d}"
-        raise ZoneFileError(name, line, message) from error
+    text = data.decode("utf-8-sig", "surrogateescape")
+    return _RAW_OCTET.sub(lambda match: f"\\{ord(match[1]) & 0xFF}" if match[1] else match[0], text)
 
 
 def parse_origin(text: str, location: Location) -> dns.name.Name:
@@ -200,7 +199,9 @@ class ZoneReader:
                     yield from self._parse_directive(token.value.upper(), location)
                 elif (record := self._parse_record(token, location)) is not None:
                     yield record
-            except dns.exception.DNSException as error:
+            except ZoneFileError:
+                raise
+            except Exception as error:  # dnspython also raises struct.error, AssertionError and others for bad input.
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
                 found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
                 raise location.error(f"cannot parse {found}; expected one of {allowed}") from error

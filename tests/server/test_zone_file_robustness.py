@@ -1,0 +1,71 @@
+"""A master file either loads or is rejected with an error, and never affects other zones."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+from random import Random
+
+import dns.flags
+import dns.message
+import dns.query
+import pytest
+
+from server.config import ZoneFile
+from server.sources.files import read_zone
+from server.zone.lint import check_zone_file
+from server.zone.validation import InvalidZoneError
+from tests.effort import effort
+from tests.server.threaded_server import ThreadedServer, config, run_in_thread
+from zonemodel.zonefile.codec import ZoneFileError
+
+HEAD = "$TTL 60\n@ SOA ns host 1 2 3 4 5\n@ NS ns\n"
+LINES = [
+    *("x LOC 1 N 1 E 2m 1m", "x URI 1 1 a", "x HTTPS 0 a port=1", "x SVCB 1 . alpn=h2", "x MB \\# 1 00"),
+    *("x MINFO a b", "x DOA 1 1 1 a -", "x NXT a A", "x APL 1:192.0.2.0/24", "x SRV 1 1 1 a", "x CAA 0 a b"),
+    *("@ RRSIG A 13 2 60 20300101000000 1 1 a AAAA", "@ NSEC3PARAM 1 0 1 -", "x NSEC a A", "x 60 IN MX 1 a"),
+    *("x NAPTR 1 1 a b c .", "x WKS 192.0.2.1 6 25", "$GENERATE 1-2 a$ TXT ${1,2}", "$INCLUDE a b", "$TTL 1"),
+]
+TOKENS = [
+    *("", "-1", "0", "05", "c0", "256", "65536", "9" * 30, "-200000m", "1e999", "nan", "\u00b2", "\0", "\r", "\udce9"),
+    *('""', '"', "(", ")", "\\", "\\#", "\\999", "a" * 300, ".", "*", "TYPE65536", "99991231235959", "key1=", "NS"),
+]
+
+
+def ask(server: ThreadedServer, name: str, qtype: str) -> dns.message.Message:
+    return dns.query.tcp(dns.message.make_query(name, qtype), "127.0.0.1", 30, server.server.addresses[0].port)
+
+
+def test_mutated_records_raise_only_zone_errors(tmp_path: Path) -> None:
+    random, path = Random(0), tmp_path / "zone"
+    for _ in range(effort(500, full=50_000)):
+        tokens = random.choice(LINES).split()
+        tokens[random.randrange(len(tokens))] = random.choice(TOKENS)
+        path.write_text(HEAD + " ".join(tokens), encoding="utf-8", errors="surrogateescape")
+        check_zone_file(path, "z.test")
+        with suppress(ZoneFileError, InvalidZoneError):
+            read_zone(ZoneFile(path, "z.test"))
+
+
+@pytest.mark.parametrize("line", ["x LOC 1 N 1 E -200000m", "x MB \\# 1 05", "x URI 1 1", "$INCLUDE \0"])
+def test_invalid_record_does_not_stop_other_zones_from_reloading(tmp_path: Path, line: str) -> None:
+    bad, good = files = tuple(ZoneFile(tmp_path / name, name) for name in ("bad.test", "good.test"))
+    for file in files:
+        file.path.write_text(HEAD)
+    with run_in_thread(config(zone_files=files)) as server:
+        bad.path.write_text(f"{HEAD}{line}\n")
+        good.path.write_text(HEAD + "new A 192.0.2.1\n")
+        server.reload()
+        assert server.server.zone_files.broken[bad].startswith(f"{bad.path}:4: ")
+        assert ask(server, "new.good.test", "A").answer
+
+
+def test_oversized_rrset_fails_only_its_own_queries(tmp_path: Path) -> None:
+    path = tmp_path / "zone"
+    path.write_text(f"{HEAD}$GENERATE 1-300 big TXT ${'x' * 250}\nbig A 192.0.2.1\nalias CNAME big\n")
+    with run_in_thread(config(zone_files=(ZoneFile(path, "z.test"),))) as server:
+        for name in ("big.z.test", "alias.z.test"):
+            assert ask(server, name, "A").answer
+            reply = ask(server, name, "TXT")
+            assert reply.flags & dns.flags.TC
+            assert not reply.answer
