@@ -161,7 +161,9 @@ def _format_error(error: KubeError | CommandError, connection: Connection) -> st
         return str(error)
     if isinstance(error, Unavailable) and not error.code:
         untrusted = isinstance(error.__cause__, ssl.CertificateError)
-        hint = "its certificate is not signed by the CA in the kubeconfig" if untrusted else connection.hint
+        hint = (
+            "its certificate could not be verified; check the CA, hostname and expiry" if untrusted else connection.hint
+        )
         other = "or select another server with --kubeconfig or KUBECONFIG"
         return f"cannot connect to the API server {connection.server}\n  {error.message}\n  {hint}, {other}"
     if isinstance(error, ResourceNotServed):

@@ -107,7 +107,7 @@ def test_cli_requires_the_token_and_ca_from_the_kubeconfig(
         assert "rejected the credentials" in cli.fails("get", "ns")
         del content["clusters"][0]["cluster"]["certificate-authority-data"]
         path.write_text(yaml.safe_dump(content), encoding="utf-8")
-        assert "its certificate is not signed by the CA in the kubeconfig" in cli.fails("get", "ns")
+        assert "its certificate could not be verified; check the CA, hostname and expiry" in cli.fails("get", "ns")
 
 
 def test_up_raises_the_open_file_limit_and_tolerates_closed_stdout(tmp_path: Path, environment: dict[str, str]) -> None:

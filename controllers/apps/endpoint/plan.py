@@ -196,7 +196,7 @@ def plan_hostname(
 def _conversion_input(hostname: str, zone: Zone, inputs: EndpointInputs) -> ConversionInput:
     assert inputs.endpoint is not None, "deleted endpoints are never planned"
     name = relative_to(Fqdn(hostname), Fqdn(zone.spec.domain_name))
-    assert name is not None, "the zone was chosen among the hostname's suffixes"
+    assert name is not None, "the hostname must be inside the selected zone"
     return ConversionInput(
         hostname=hostname,
         name=name,

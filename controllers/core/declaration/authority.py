@@ -37,7 +37,7 @@ _STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_
 
 @dataclass(frozen=True, slots=True)
 class AuthorityResult:
-    """Result of the authority rule for one Zone.
+    """Whether a Zone may claim its domain, given the Zones that overlap it.
 
     `parent_refs` is stored in the ZoneUnit. `children` maps the relative name of each direct child zone to its namespace.
     """

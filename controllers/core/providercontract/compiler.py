@@ -399,7 +399,7 @@ def _compile_rule_set(
     ]
     compiled_toggles = [
         _compile_toggle(item, environment, validations, errors)
-        for item in _list_items(toggles, "objects with name and when", errors)
+        for item in _list_items(toggles, "objects with the fields 'name' and 'when'", errors)
     ]
     rule_set = RuleSet(label, environment, tuple(filter(None, compiled_rules)), tuple(filter(None, compiled_toggles)))
     steps = sum(rule.expression.steps for rule in rule_set.rules)

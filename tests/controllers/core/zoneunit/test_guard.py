@@ -128,7 +128,7 @@ def test_nothing_is_blocked_without_a_guard() -> None:
 
 
 @pytest.mark.parametrize(("count", "is_blocked"), [(60, False), (61, True)])
-def test_threshold_applies_across_all_parts(count: int, is_blocked: bool) -> None:
+def test_mass_change_threshold_counts_all_parts(count: int, is_blocked: bool) -> None:
     def text(number: int, **more: Any) -> RecordSet:
         return record_set(f"r{number:04}", f"w{number}", type="TXT", txt={"values": [f"{number}" + "x" * 3900]}, **more)
 
@@ -240,7 +240,7 @@ def test_terminating_zone_is_exempt() -> None:
     assert all(item.deletion_requested for item in items(composed).values())
 
 
-def test_zone_in_a_terminating_namespace_is_exempt() -> None:
+def test_mass_deletion_is_allowed_in_a_terminating_namespace() -> None:
     _, given = zone_with_changes(20, 20)
     composed = compose(replace(given, terminating_namespaces=frozenset({ZONE.namespace})))
     assert composed.change_set is None
