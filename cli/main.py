@@ -40,6 +40,8 @@ COMMANDS: Final = {
     "withdrawal": ("cli.withdrawal", "List address withdrawals, or waive their verification."),
     "ownership": ("cli.ownership.command", "Inspect and manage record ownership."),
     "migrate": ("cli.migrate.command", "Migrate records from another DNS controller."),
+    "backup": ("cli.backup", "Save all DNS objects and their ownership to a file."),
+    "restore": ("cli.restore", "Restore a backup."),
     "server": ("cli.run.server", "Run the name server."),
     "manager": ("cli.run.manager", "Run the controller manager."),
 }

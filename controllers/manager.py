@@ -136,6 +136,10 @@ class Manager:
         self.synced = asyncio.Event()
         """Set when all required informers have synced."""
         self._stopping = False
+        self._rolled_back = False
+        self._controllers: asyncio.Task[None] | None = None
+        for informer in self._informers():
+            informer.on_rollback = self._on_rollback
 
     def is_ready(self) -> bool:
         """Return whether the caches have synced and shutdown has not begun."""
@@ -176,7 +180,7 @@ class Manager:
             # admission.
             async with self._build_webhook_server():
                 try:
-                    await elector.run(self._run_controllers)
+                    await elector.run(self._lead)
                 finally:
                     self._stopping = True
 
@@ -209,8 +213,30 @@ class Manager:
             drain_delay_s=config.drain_delay_s,
         )
 
+    def _on_rollback(self) -> None:
+        """Stop the controllers, which would otherwise write discarded state from other caches to restored objects."""
+        for informer in (*self._informers(), *self._optional_informers()):
+            informer.invalidate()
+        if self._controllers is not None and not self._controllers.cancelling():
+            self._rolled_back = self._controllers.cancel()
+
+    async def _lead(self) -> None:
+        """Run the controllers, and restart them after each rollback."""
+        while True:
+            try:
+                self._controllers = asyncio.create_task(self._run_controllers())
+                return await self._controllers
+            except asyncio.CancelledError:
+                task = asyncio.current_task()
+                if not self._rolled_back or task is None or task.cancelling():
+                    raise
+            finally:
+                self._rolled_back = False
+
     async def _run_controllers(self) -> None:
         """Run new controller instances, since state from an earlier leader term may be stale."""
+        for informer in self._informers():
+            await informer.listed.wait()
         reconciler = CoreReconciler(self._client, self._core, self._recorder)
         assert self._core.withdrawals is not None
         waivers = WaiverReconciler(self._client, self._core.withdrawals, self._recorder)

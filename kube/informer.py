@@ -164,6 +164,10 @@ class WatchPolicy:
     backoff: Backoff = _BACKOFF
 
 
+def _is_older(version: str, other: str) -> bool:
+    return version.isdecimal() and other.isdecimal() and int(version) < int(other)
+
+
 class Informer(Generic[T]):
     """A cache of one resource type that stores the result of `decode` for each object.
 
@@ -190,6 +194,13 @@ class Informer(Generic[T]):
         """Set once the initial list has been stored and delivered. Never cleared."""
         self.attempted = asyncio.Event()
         """Set once the initial list has succeeded or failed. Never cleared."""
+        self.listed = asyncio.Event()
+        """Like `synced`, but cleared from `invalidate` until the next list has been delivered."""
+        self.on_rollback: Callable[[], None] = lambda: None
+        """Called when a list shows that the API server was restored from a backup. Must not block."""
+        self._interrupt: asyncio.Timeout | None = None
+        self._waiting = False
+        self._latest_version = ""
         self._client = client
         self._ref = ref
         self._decode = decode
@@ -252,8 +263,27 @@ class Informer(Generic[T]):
             return math.inf
         return self._loop.time() - self._last_contact
 
+    def invalidate(self) -> None:
+        """End the current watch or backoff and list again. The cache stays readable."""
+        self.listed.clear()
+        # Other requests finish first, because uvloop logs an error if a TLS handshake is cancelled.
+        if self._waiting and self._interrupt is not None and not self._interrupt.expired():
+            self._interrupt.reschedule(0)
+
     async def run(self) -> None:
         """List and watch until cancelled, retrying API errors with backoff."""
+        while True:
+            interrupt = asyncio.timeout(None)
+            try:
+                async with interrupt as self._interrupt:
+                    await self._run_with_backoff()
+            except TimeoutError:
+                if not interrupt.expired():
+                    raise
+            finally:
+                self._interrupt = None
+
+    async def _run_with_backoff(self) -> None:
         loop = self._loop = asyncio.get_running_loop()
         failures = 0
         while True:
@@ -269,13 +299,17 @@ class Informer(Generic[T]):
             if error is not None:
                 delay_s = max(delay_s, error.retry_after_s or 0.0)
                 self._report_failure(error, delay_s)
+            self._waiting = True
             await asyncio.sleep(delay_s)
 
     async def _list_and_watch(self) -> KubeError | None:
         """Run one watch, listing first if necessary. Return the error that ended it, if any."""
+        self._waiting = False
         try:
-            if self._resume_from is None:
+            if self._resume_from is None or not self.listed.is_set():
                 await self._relist()
+            else:
+                await self._check_resumable()
             await self._watch()
         except Gone as error:
             self._resume_from = None
@@ -283,6 +317,15 @@ class Informer(Generic[T]):
         except KubeError as error:
             return error
         return None
+
+    async def _check_resumable(self) -> None:
+        """Raise Gone if the server is behind the cache. It would accept the watch and then send nothing."""
+        try:
+            async with aclosing(self._client.list_pages(self._ref, limit=1, **self._list_options)) as pages:
+                self._check_version_order((await anext(pages)).resource_version)
+        except Unavailable:
+            self._resume_from = None  # A restored server can overtake our version before we reconnect.
+            raise
 
     def _report_failure(self, error: KubeError, delay_s: float) -> None:
         self.attempted.set()
@@ -303,15 +346,24 @@ class Informer(Generic[T]):
             listing, version, undecodable = await self._list_all(self._policy.page_limit)
         except Gone:  # The continue token expired, so retry without pagination.
             listing, version, undecodable = await self._list_all(0)
+        rolled_back = _is_older(version, self._latest_version) or any(
+            _is_older(entry.version.resource_version, cached.resource_version)
+            for key, entry in listing.items()
+            if entry is not None and (cached := self._store.version(key)) is not None
+        )
+        if rolled_back:
+            self._log.warning("resourceVersion went backwards; assuming a restore from backup")
+            self.on_rollback()
         changes = self._store.replace(listing)
         self._undecodable = undecodable
         metrics.UNDECODABLE_OBJECTS.labels(self._resource).set(len(undecodable))
-        self._resume_from = version
+        self._resume_from = self._latest_version = version
         self._record_contact()
         metrics.RELISTS.labels(self._resource).inc()
         for change in changes:
             self._notify_handlers(change)
         self.synced.set()
+        self.listed.set()
         self.attempted.set()
 
     async def _list_all(self, limit: int) -> tuple[dict[ObjectKey, CacheEntry[T] | None], str, dict[ObjectKey, str]]:
@@ -344,24 +396,30 @@ class Informer(Generic[T]):
             resource_version=self._resume_from,
             timeout_s=random.uniform(policy.min_timeout_s, policy.max_timeout_s),
             idle_timeout_s=policy.idle_timeout_s,
-            on_open=self._record_contact,
+            on_open=self._on_watch_open,
             **self._list_options,
         )
         async with aclosing(events):
             async for event in events:
                 self._handle_event(event)
 
+    def _on_watch_open(self) -> None:
+        self._record_contact()
+        self._waiting = True
+        if not self.listed.is_set():
+            self.invalidate()
+
     def _handle_event(self, event: WatchEvent) -> None:
         self._check_version_order(event.resource_version)
         self._record_contact()
         if event.type is not WatchEventType.BOOKMARK:
             self._store_event(event)
-        self._resume_from = event.resource_version
+        self._resume_from = self._latest_version = event.resource_version
 
     def _check_version_order(self, version: str) -> None:
         """Raise Gone if the resourceVersion decreases, which happens when the server is restored from a backup."""
         resumed = self._resume_from or ""
-        if version.isdecimal() and resumed.isdecimal() and int(version) < int(resumed):
+        if _is_older(version, resumed):
             raise Gone(f"{self._resource}: resourceVersion went backwards from {resumed} to {version}")
 
     def _store_event(self, event: WatchEvent) -> None:

@@ -133,7 +133,15 @@ class HostedZoneSpec(Model):
     source: Annotated[Source | None, Field(description="The ZoneUnit from which this snapshot was built.")] = None
     serial: Annotated[
         int | None,
-        Field(ge=0, le=2**32 - 1, description="SOA serial. It increases only when the digest changes (RFC 1982)."),
+        Field(ge=0, le=2**32 - 1, description="SOA serial. It increases whenever the digest changes (RFC 1982)."),
+    ] = None
+    serial_offset: Annotated[
+        int | None,
+        Field(
+            ge=0,
+            le=2**32 - 1,
+            description="How far the serial was ahead of Unix time when it last jumped. Used to advance it after a restore.",
+        ),
     ] = None
     soa: Annotated[SOA | None, Field(description="Start of authority values of the zone.")] = None
     name_servers: Annotated[

@@ -225,6 +225,12 @@ def _check_not_damaged(path: Path) -> None:
         raise DataDirUnusableError(f"{path} is corrupt: the file is empty; {_recovery_hint(path)}")
     if not path.exists() and journal.exists() and journal.stat().st_size:
         raise DataDirUnusableError(f"{path} is missing, but its journal {journal.name} exists; {_recovery_hint(path)}")
+    snapshots = path.with_name("snapshots")
+    if not path.exists() and any(snapshots.glob("*.zone")):
+        raise DataDirUnusableError(
+            f"{path} is missing, but {snapshots} contains zones that an empty database would erase; put the database "
+            f"back, or move {snapshots} elsewhere to start empty and then run `dns-api restore` or apply the manifests"
+        )
 
 
 def _create_database(path: Path) -> None:

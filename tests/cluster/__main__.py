@@ -44,6 +44,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         *PARALLEL,
         "tests/product",
         "--ignore=tests/product/availability",
+        "--ignore=tests/product/test_restore.py",
         "tests/controllers/providers/route53/test_kubectl.py",
         "tests/controllers/providers/cloudflare/test_kubectl.py",
         "tests/cluster/test_lifecycle.py",
@@ -57,6 +58,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/controllers/apps",
     ),
     "availability": (*PARALLEL, *LONG, "tests/product/availability", "tests/cluster/test_admission_down.py"),
+    "backup and restore": (*SERIAL, *LONG, "tests/product/test_restore.py", "tests/cluster/test_restore_providers.py"),
     "idle writes": (*SERIAL, *LONG, "-s", "tests/cluster/test_idle_writes.py"),
 }
 RBAC: Final = (*SERIAL, "tests/cluster/test_rbac.py")

@@ -101,7 +101,10 @@ async def recorder(api: FakeApi, client: Client) -> AsyncIterator[Recorder]:
 
 
 def list_count(api: FakeApi) -> int:
-    return sum(request.is_list and "continue" not in request.query for request in api.requests)
+    """Count full lists, excluding the single-item version check before a watch resumes."""
+    return sum(
+        each.is_list and "continue" not in each.query and each.query.get("limit") != "1" for each in api.requests
+    )
 
 
 def watch_versions(api: FakeApi) -> list[str]:
@@ -366,6 +369,32 @@ async def test_informer_relists_when_resource_version_goes_backwards(api: FakeAp
     api.bookmark()  # The bookmark's version is lower than the watch's starting version.
     await eventually(lambda: len(recorder.changes) == 3)
     assert recorder.drain() == [("b", 1, None), ("c", 1, None), ("a", 1, 8)]
+
+
+@pytest.mark.parametrize("later_writes", [0, 50], ids=["behind", "overtaken"])
+async def test_restore_is_detected_without_a_watch_event(api: FakeApi, recorder: Recorder, later_writes: int) -> None:
+    rollbacks: list[None] = []
+    recorder.informer.on_rollback = lambda: rollbacks.append(None)
+    for size in range(10):
+        api.put(COLLECTION, thing("a", size))
+    await eventually(lambda: recorder.state["a"] == 9)
+    undo = api.intercept(lambda request: web.Response(status=503))
+    api.abort_watches()
+    if later_writes:
+        await asyncio.sleep(5)
+    api.wipe()
+    api.put(COLLECTION, thing("a", 1))
+    for size in range(later_writes):
+        api.put(COLLECTION, thing("b", size))
+    undo()
+    await asyncio.sleep(15)
+    assert (recorder.state["a"], len(rollbacks)) == (1, 1)
+
+
+async def test_invalidate_interrupts_the_watch_and_relists(api: FakeApi, recorder: Recorder) -> None:
+    recorder.informer.invalidate()
+    await asyncio.wait_for(recorder.informer.listed.wait(), 1)
+    assert list_count(api) == 2
 
 
 async def test_malformed_events_restart_the_watch_without_relisting(api: FakeApi, recorder: Recorder) -> None:

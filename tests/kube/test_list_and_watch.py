@@ -68,7 +68,7 @@ async def test_closed_watch_resumes_without_relisting(fake: FakeApi, client: Cli
         fake.end_watches()
         put(fake, "b")
         assert await next_changes(steps) == [("b", {})]
-    assert sum(request.is_list for request in fake.requests) == 1
+    assert sum(request.is_list and request.query["limit"] != "1" for request in fake.requests) == 1
 
 
 @pytest.mark.parametrize("how", ["cut", "gone", "restart"])

@@ -62,7 +62,12 @@ spec:
                     minimum: 0
               serial:
                 type: integer
-                description: SOA serial. It increases only when the digest changes (RFC 1982).
+                description: SOA serial. It increases whenever the digest changes (RFC 1982).
+                minimum: 0
+                maximum: 4294967295
+              serialOffset:
+                type: integer
+                description: How far the serial was ahead of Unix time when it last jumped. Used to advance it after a restore.
                 minimum: 0
                 maximum: 4294967295
               soa:

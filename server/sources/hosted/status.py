@@ -73,6 +73,12 @@ class StatusReporter:
         self._reports.pop(key, None)
         self._written_versions.pop(key, None)
 
+    def forget_writes(self) -> None:
+        """Stop waiting for the cache to show writes that a restore has discarded."""
+        for key in self._written_versions:
+            self._queue.add(key)
+        self._written_versions.clear()
+
     async def run(self) -> None:
         await self._queue.run(_WORKERS)
 

@@ -31,6 +31,7 @@ from server.sources.hosted.manifest import (
 )
 from server.sources.hosted.status import StatusReport, StatusReporter
 from server.sources.hosted.store import SnapshotStore
+from server.transfer.record import is_newer
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from zonemodel.hosted_zone import ServerState
@@ -62,6 +63,7 @@ class HostedZoneWatcher:
         self._informer.add_index(_DOMAIN_INDEX, _index_by_domain)
         self._informer.subscribe(self._on_change)
         self._reporter = StatusReporter(client, name, self._get_manifest)
+        self._informer.on_rollback = self._reporter.forget_writes
         self._queue = WorkerPool("snapshot", self._reconcile)
         self._cached_contact_s: float | None = None
         self._synced = asyncio.Event()
@@ -173,7 +175,14 @@ class HostedZoneWatcher:
             owner = None if served is None else self._get_manifest(served.key)
             if owner is not None and owner.domain == domain and owner.creation_key < manifest.creation_key:
                 return RejectedSnapshot(f"{domain} belongs to the older HostedZone {owner.key}")
-        return assemble(manifest, self._get_page)
+        result = assemble(manifest, self._get_page)
+        current = self.store.get(manifest.key)
+        if isinstance(result, SnapshotContent) and current is not None and current.content.header.domain == domain:
+            old, new = current.content.header.serial, result.header.serial
+            # Secondaries would ignore this snapshot. The manager reads our serial from the status and exceeds it.
+            if (new, result.digest) != (old, current.content.digest) and not is_newer(new, old):
+                return RejectedSnapshot(f"spec.serial must be greater than the served serial {old}, got {new}")
+        return result
 
     async def _serve(self, key: ObjectKey, content: SnapshotContent) -> None:
         before = self.store.get(key)

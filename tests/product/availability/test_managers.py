@@ -137,7 +137,6 @@ async def test_manager_relists_after_watch_history_expires(cluster: Cluster, cli
         async with watch_publications(client, harness.namespace) as published:
             await apply(harness, batch(20, 10))
             await assert_converged(harness, batch(count=30), published)
-        assert "resourceVersion expired; relisting" in cluster.managers["first"].log.read_text()
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 

@@ -52,6 +52,9 @@ from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, ServerState, Source
 from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial
 
+MAX_SERIAL_LEAD_S: Final = 3600
+"""A serial that is further ahead of the clock has jumped. A smaller lead comes from a burst of changes."""
+
 
 class SerialAllocator:
     """An allocator of SOA serials that keep increasing when a domain is recreated or moves to another Zone.
@@ -76,6 +79,33 @@ class SerialAllocator:
         self._prune(now_s)
         self._newest[domain] = serial
         return serial
+
+    def offset(self, serial: int, previous_offset: int | None) -> int | None:
+        """Return `spec.serialOffset`, which keeps Unix time plus the offset ahead of the serials that follow."""
+        offset = (serial - int(self._wall_clock().timestamp())) % 2**32
+        return offset if MAX_SERIAL_LEAD_S < (offset - (previous_offset or 0)) % 2**32 < 2**31 else previous_offset
+
+    def discarded_serial(self, manifest: ManifestObject, *, recovered: bool) -> int | None:
+        """Return the highest serial that a restore may have discarded, or None if `spec.serial` can stay.
+
+        Name servers reject an older serial and report theirs. If they lost their caches too, a restore looks like a
+        restart, so a `recovered` zone with secondaries is assumed to have changed once a second.
+        """
+        spec = manifest.spec
+        if (serial := spec.serial) is None:
+            return None
+        used = [
+            report.serial
+            for report in manifest.servers
+            if report.state is ServerState.REJECTED
+            and report.observed_generation == manifest.meta.generation
+            and report.digest
+            and (report.serial, report.digest) != (serial, spec.digest)
+        ]
+        if recovered and spec.transfer is not None and spec.transfer.allow:
+            used += [serial, int(self._wall_clock().timestamp()) + (spec.serial_offset or 0)]
+        leads = [lead for each in used if (lead := (each - serial) % 2**32) < 2**31 - 1]
+        return (serial + max(leads)) % 2**32 if leads else None
 
     def _prune(self, now_s: int) -> None:
         """Drop the oldest entries until reaching one that is still ahead of the clock."""
@@ -115,10 +145,18 @@ class HostedZoneWriter:
         return ObjectMeta.parse(obj)
 
     async def publish(
-        self, key: ObjectKey, owner: ZoneUnit, layout: SnapshotLayout, serial: int, previous: ManifestObject | None
+        self,
+        key: ObjectKey,
+        owner: ZoneUnit,
+        layout: SnapshotLayout,
+        serial: int,
+        previous: ManifestObject | None,
+        serial_offset: int | None,
     ) -> ManifestObject:
         """Create the manifest or replace `previous`. The snapshot's pages must already exist."""
         spec = _build_spec(owner, layout, serial)
+        if serial_offset is not None:
+            spec["serialOffset"] = serial_offset
         if previous is None:
             obj = await self._create_manifest(key, _build_object(key.namespace, key.name, owner, spec))
         else:
@@ -403,25 +441,26 @@ class SnapshotPublisher:
             self._create_page(view.key, main, page) for page in layout.pages if not self._page_exists(view, page)
         )
         same = existing is not None and existing.spec.digest == layout.digest and existing.spec.serial is not None
-        if (
-            existing is not None
-            and same
-            and _is_intact(existing, history)
-            and main.meta.uid in existing.meta.owner_uids
-        ):
+        intact = existing is not None and _is_intact(existing, history) and main.meta.uid in existing.meta.owner_uids
+        discarded = self._serials.discarded_serial(existing, recovered=history.generation is None) if existing else None
+        if existing is not None and same and intact and discarded is None:
             history.generation = existing.meta.generation
             return existing
         previous = existing.spec.serial if existing is not None else history.serial
         domain = main.spec.zone.domain_name
-        serial = previous if same and previous is not None else self._serials.next(domain, previous)
-        manifest = await self._writer.publish(view.key, main, layout, serial, existing)
+        if discarded is not None:
+            serial = self._serials.next(domain, discarded)
+        else:
+            serial = previous if same and previous is not None else self._serials.next(domain, previous)
+        offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
+        manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
-        history.generation = manifest.meta.generation
-        if same:
+        history.generation, history.serial = manifest.meta.generation, serial
+        if not same:
+            history.advance(layout.digest, serial, layout.entries, (page.name for page in layout.pages))
+        elif not intact:
             DRIFT_REPAIRS.labels("hosted").inc()
             history.record_rewrite()
-        else:
-            history.advance(layout.digest, serial, layout.entries, (page.name for page in layout.pages))
         return manifest
 
     async def _create_page(self, key: ObjectKey, main: ZoneUnit, page: PagePlan) -> None:

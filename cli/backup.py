@@ -1,0 +1,142 @@
+"""`dns-api backup`: save the DNS objects, their status and their dependencies through the Kubernetes API."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+import orjson
+import typer
+
+from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, run_with_client
+from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
+from controllers.api.group import (
+    GROUP,
+    HOSTED_ZONES,
+    NAMESPACES,
+    PROVIDERS,
+    RECORD_SETS,
+    SECRETS,
+    VERSION,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+    ZONES,
+)
+from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from kube.client import Client
+from kube.errors import NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+
+Object = dict[str, Any]
+Objects = dict[ResourceRef, dict[ObjectKey, Object]]
+
+FORMAT: Final = "dns-api-backup/1"
+# Defined here so that the command works without the extras that the controllers need.
+SERVICES: Final = ResourceRef("", "v1", "services", "Service")
+GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
+HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
+ROUTE53_IDENTITIES: Final = ResourceRef(f"route53.{GROUP}", VERSION, "route53identities", "Route53Identity")
+CLOUDFLARE_IDENTITIES: Final = ResourceRef(f"cloudflare.{GROUP}", VERSION, "cloudflareidentities", "CloudflareIdentity")
+SOURCES: Final = (SERVICES, GATEWAYS, HTTP_ROUTES)
+RESOURCES: Final = (
+    NAMESPACES,
+    SECRETS,
+    PROVIDERS,
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    ROUTE53_IDENTITIES,
+    CLOUDFLARE_IDENTITIES,
+    ZONE_CLASSES,
+    *SOURCES,
+    ENDPOINT_RECORD_SETS,
+    RECORD_SETS,
+    ZONES,
+    ZONE_UNITS,
+    HOSTED_ZONES,
+    RECORD_WITHDRAWALS,
+    RECORD_WITHDRAWAL_WAIVERS,
+)
+"""In restore order. RecordSets precede Zones because admission is stricter once the Zone exists."""
+
+
+def register(app: typer.Typer) -> None:
+    app.command("backup")(backup_command)
+
+
+def backup_command(
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="File to create or replace.")],
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Save all DNS objects and their ownership to a file.
+
+    The backup covers all namespaces of a cluster or a running `dns-api up`. It contains provider credentials and has mode 600.
+
+    Exit codes: 0 success; 1 the backup failed; 2 usage error.
+    """
+    if file.exists() and not file.is_file():
+        raise typer.BadParameter(f"{file} must be a regular file")
+    run_with_client(connect(kubeconfig, context), lambda client: _backup(client, file))
+
+
+async def _backup(client: Client, file: Path) -> int:
+    # Claims are read again so that a ZoneUnit never refers to one that was created while the backup ran.
+    objects = await read_objects(client, (*RESOURCES, RECORD_SETS, ZONES))
+    objects[SERVICES] = {key: obj for key, obj in objects[SERVICES].items() if _has_dns_annotation(obj)}
+    for key, identity in objects[CLOUDFLARE_IDENTITIES].items():
+        if name := identity["spec"].get("accessToken", {}).get("secretRef", {}).get("name"):
+            with suppress(NotFound):
+                secret = await client.get(SECRETS, namespace=key.namespace, name=name)
+                objects[SECRETS][ObjectKey.parse(secret)] = secret
+    used = {key.namespace for found in objects.values() for key in found}
+    objects[NAMESPACES] = {key: obj for key, obj in objects[NAMESPACES].items() if key.name in used}
+    content = {ref.kind: list(found.values()) for ref, found in objects.items()}
+    _write_private(file, orjson.dumps({"format": FORMAT, "objects": content}))
+    typer.echo(f"saved {sum(map(len, content.values())):,} objects to {file}")
+    return 0
+
+
+async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) -> Objects:
+    """List the resources in all namespaces, except Secrets. Optional resources that are not installed are empty."""
+    objects: Objects = {ref: {} for ref in RESOURCES}
+    for ref in refs:
+        try:
+            if ref != SECRETS:
+                objects[ref] |= {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
+        except ResourceNotServed:
+            if ref.group == GROUP:
+                raise
+    return objects
+
+
+def load_backup(file: Path) -> Objects:
+    """Read a backup. Raises CommandError if it is truncated or has another format."""
+    try:
+        content = orjson.loads(file.read_bytes())
+        if content["format"] != FORMAT:
+            raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
+        return {ref: {ObjectKey.parse(obj): obj for obj in content["objects"][ref.kind]} for ref in RESOURCES}
+    except (ValueError, LookupError, TypeError) as error:
+        raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error
+
+
+def _has_dns_annotation(service: Object) -> bool:
+    return any(
+        name.startswith((ENDPOINT_GROUP, "external-dns.")) for name in service["metadata"].get("annotations", ())
+    )
+
+
+def _write_private(file: Path, content: bytes) -> None:
+    """Replace the file atomically, so that a failed backup keeps the previous one. mkstemp uses mode 600."""
+    descriptor, name = tempfile.mkstemp(dir=file.parent, prefix=f".{file.name}.")
+    try:
+        with os.fdopen(descriptor, "wb") as output:
+            output.write(content)
+            output.flush()
+            os.fsync(descriptor)
+        Path(name).replace(file)
+    finally:
+        Path(name).unlink(missing_ok=True)

@@ -1,0 +1,325 @@
+"""`dns-api restore`: write a backup through the Kubernetes API.
+
+The command holds the manager's Lease while it writes, so that no controller decides ownership from partial state.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+import typer
+
+from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, print_error, run_with_client
+from cli.backup import (
+    CLOUDFLARE_IDENTITIES,
+    RESOURCES,
+    ROUTE53_IDENTITIES,
+    SERVICES,
+    SOURCES,
+    Object,
+    Objects,
+    load_backup,
+    read_objects,
+)
+from controllers.api.endpoint import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
+from controllers.api.group import GROUP, HOSTED_ZONES, LEASES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
+from kube.client import Client
+from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
+from kube.objects import ObjectKey, ResourceRef
+from zonemodel.name import is_at_or_below
+from zonemodel.snapshot import next_serial
+
+LEASE_NAME: Final = "dns-api-manager"
+PAUSED: Final = {"holderIdentity": "dns-api-restore", "leaseDurationSeconds": 2**31 - 1}
+RESUMED: Final = {"holderIdentity": "", "leaseDurationSeconds": 1}
+STEP_DOWN_S: Final = 5.0
+"""The leader reads its Lease at least twice in this time."""
+RETRY_DELAYS_S: Final = (0.1, 0.5, 2.0, 5.0)
+REPLACED: Final = (
+    ROUTE53_IDENTITIES,
+    CLOUDFLARE_IDENTITIES,
+    ZONE_CLASSES,
+    ENDPOINT_RECORD_SETS,
+    RECORD_SETS,
+    ZONES,
+    ZONE_UNITS,
+)
+"""Resources that are reset to the backup. The others are only created if they are missing."""
+
+
+def register(app: typer.Typer) -> None:
+    app.command("restore")(restore_command)
+
+
+def restore_command(
+    file: Annotated[Path, typer.Argument(metavar="FILE", help="File written by `dns-api backup`.")],
+    prune: Annotated[
+        bool, typer.Option("--prune", help="Delete RecordSets that were added to the restored zones after the backup.")
+    ] = False,
+    sources: Annotated[
+        bool | None,
+        typer.Option(
+            "--sources/--no-sources", help="Recreate missing Services, Gateways and HTTPRoutes, or drop their records."
+        ),
+    ] = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Restore a backup.
+
+    The target is a cluster with dns-api installed, or a running `dns-api up`. Name servers keep answering.
+    Controllers are paused until the restore succeeds, so run the command again if it is interrupted.
+
+    Exit codes: 0 success; 1 the restore was refused or is incomplete; 2 usage error.
+    """
+    run_with_client(connect(kubeconfig, context), lambda client: _restore(client, load_backup(file), prune, sources))
+
+
+async def _restore(client: Client, backup: Objects, prune: bool, sources: bool | None) -> int:
+    if sources is False:
+        backup = backup | {ref: {} for ref in SOURCES}
+    await _preflight(client, backup, prune, sources)
+    leases = [
+        ObjectKey.parse(obj) for obj in (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
+    ]
+    if not leases:
+        raise CommandError(f"Lease {LEASE_NAME} does not exist; start the manager before restoring")
+    await _patch_leases(client, leases, PAUSED)
+    try:
+        await asyncio.sleep(STEP_DOWN_S)
+        await _write_all(client, backup, await _preflight(client, backup, prune, sources))
+        await _patch_leases(client, leases, RESUMED)
+    except BaseException:
+        print_error(
+            "the restore is incomplete and the controllers remain paused; run it again, or resume them with "
+            f"`dns-api delete lease {LEASE_NAME} -n {leases[0].namespace}`"
+        )
+        raise
+    typer.echo(f"restored {sum(map(len, backup.values())):,} objects")
+    return 0
+
+
+async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Object) -> None:
+    for key in leases:
+        await client.patch_merge(LEASES, {"spec": spec}, namespace=key.namespace, name=key.name)
+
+
+async def _preflight(client: Client, backup: Objects, prune: bool, sources: bool | None) -> Objects:
+    """Return the live objects, or raise CommandError with everything that prevents the restore."""
+    live = await read_objects(client)
+    problems = list(_domain_conflicts(backup, live))
+    if not prune:
+        problems += (
+            f"RecordSet {key} is not in the backup; use --prune to delete it"
+            for key in _added_record_sets(backup, live)
+        )
+    for ref in RESOURCES:
+        for key, saved in backup[ref].items():
+            current = live[ref].get(key)
+            if current is None:
+                if ref in SOURCES and sources is None:
+                    problems.append(
+                        f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
+                    )
+            elif _is_terminating(current) and not _is_terminating(saved):
+                problems.append(f"{ref.kind} {key} is terminating; wait until it is deleted")
+            elif ref in REPLACED and ref != ZONE_UNITS and current["spec"] != saved["spec"]:
+                try:
+                    with suppress(Conflict):
+                        await client.update(ref, current | {"spec": saved["spec"]}, dry_run=True)
+                except Invalid as error:
+                    problems.append(f"{ref.kind} {key} cannot be updated; delete it first: {error.message}")
+    if problems:
+        raise CommandError("\n  ".join(["cannot restore:", *problems]))
+    return live
+
+
+def _domain_conflicts(backup: Objects, live: Objects) -> Iterator[str]:
+    """Report Zones that acquired a domain while its backed-up holder was absent. A ZoneUnit bypasses the authority rule."""
+    saved, current = (
+        {_zone_of(unit): unit["spec"]["zone"]["domainName"] for unit in each[ZONE_UNITS].values()}
+        for each in (backup, live)
+    )
+    missing = sorted(saved.items() - current.items())
+    for key, domain in sorted(current.items() - saved.items()):
+        for holder, held in missing:
+            if domain == held or (
+                key.namespace != holder.namespace and (is_at_or_below(domain, held) or is_at_or_below(held, domain))
+            ):
+                yield f"Zone {key} holds {domain}, which overlaps Zone {holder} in the backup; delete Zone {key} first"
+
+
+def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
+    """Yield the RecordSets to prune. Generated ones follow their source instead."""
+    for key, obj in live[RECORD_SETS].items():
+        ref = obj["spec"]["zoneRef"]
+        zone = ObjectKey(ref.get("namespace") or key.namespace, ref["name"])
+        generated = obj["metadata"].get("labels", {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not generated:
+            yield key
+
+
+async def _write_all(client: Client, backup: Objects, live: Objects) -> None:
+    pruned = set(_added_record_sets(backup, live))
+    backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, pruned))}
+    uids: dict[str, str] = {}
+    errors = []
+    for ref in RESOURCES:
+        for key, saved in sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"]):
+            try:
+                await _write_with_retry(client, ref, saved, uids)
+            except RetryableError:
+                raise
+            except KubeError as error:
+                errors.append(f"{ref.kind} {key}: {error.message}")
+    if errors:
+        raise CommandError("\n  ".join(["the API server rejected these objects:", *errors]))
+    for key in sorted(pruned):
+        with suppress(NotFound):
+            await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
+        typer.echo(f"RecordSet {key} pruned")
+    for ref in (ZONES, ENDPOINT_RECORD_SETS):
+        for key in sorted(live[ref].keys() - backup[ref].keys()):
+            typer.echo(f"warning: {ref.kind} {key} is not in the backup and was kept", err=True)
+
+
+async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
+    for delay_s in RETRY_DELAYS_S:
+        with suppress(RetryableError, Conflict, AlreadyExists):
+            return await _write(client, ref, saved, uids)
+        await asyncio.sleep(delay_s)
+    return await _write(client, ref, saved, uids)
+
+
+async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
+    """Restore one object, and add its old and new UID to `uids`."""
+    namespace, name = ObjectKey.parse(saved)
+    desired = _build_manifest(ref, saved, uids)
+    try:
+        obj = await client.get(ref, namespace=namespace, name=name)
+    except NotFound:
+        obj, written = await client.create(ref, desired), True
+    else:
+        if written := ref in REPLACED:
+            reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
+            obj = await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]})
+    uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
+    if written and ref == ZONE_UNITS:
+        await client.update(ref, obj | {"status": saved["status"]}, subresource="status")
+    elif written and (status := _saved_status(ref, saved)):
+        patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
+        await client.patch_merge(ref, patch, namespace=namespace, name=name, subresource="status")
+    if _is_terminating(saved) and written:
+        await client.delete(ref, namespace=namespace, name=name)
+
+
+def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Object:
+    old = saved["metadata"]
+    metadata = {
+        field: old[field] for field in ("namespace", "name", "labels", "annotations", "managedFields") if field in old
+    }
+    if finalizers := [name for name in old.get("finalizers", ()) if GROUP in name]:
+        metadata["finalizers"] = finalizers
+    # The garbage collector would delete an object whose owner has an unknown UID.
+    if owners := [
+        owner | {"uid": uids[owner["uid"]]} for owner in old.get("ownerReferences", ()) if owner["uid"] in uids
+    ]:
+        metadata["ownerReferences"] = owners
+    obj: Object = _without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
+    spec = obj.get("spec", {})
+    if ref == HOSTED_ZONES and "serial" in spec:
+        obj["spec"] = spec | {"serial": next_serial(spec["serial"], int(time.time()) + spec.get("serialOffset", 0))}
+    elif ref == RECORD_WITHDRAWAL_WAIVERS and spec["claimRef"]["uid"] in uids:
+        obj["spec"] = spec | {"claimRef": spec["claimRef"] | {"uid": uids[spec["claimRef"]["uid"]]}}
+    elif ref == SERVICES and spec.get("clusterIP") != "None":
+        obj["spec"] = _without(spec, "clusterIP", "clusterIPs")
+    return obj
+
+
+def _saved_status(ref: ResourceRef, saved: Object) -> Object:
+    """Return the part of a status that the controllers cannot compute again."""
+    status: Object = saved.get("status", {})
+    if ref == ZONES:  # A denied Zone must not acquire a domain whose holder was deleted.
+        denials = [
+            each for each in status.get("conditions", ()) if (each["type"], each["status"]) == ("Accepted", "False")
+        ]
+        return {"conditions": denials} if denials else {}
+    return status if ref in SOURCES else {}
+
+
+def _with_generation(value: Any, generation: int) -> Any:
+    """Replace every observedGeneration, because a recreated object starts at generation 1."""
+    if isinstance(value, dict):
+        return {
+            key: generation if key == "observedGeneration" else _with_generation(item, generation)
+            for key, item in value.items()
+        }
+    return [_with_generation(item, generation) for item in value] if isinstance(value, list) else value
+
+
+def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
+    """Yield ZoneUnits with the backed-up owners and the newest provider state.
+
+    Later items stay unless they conflict with the backup, so that the provider can still delete their records.
+    """
+    zones = {_zone_of(unit) for unit in backup[ZONE_UNITS].values()}
+    owners: set[tuple[ObjectKey, ObjectKey]] = set()
+    types: dict[tuple[ObjectKey, str], set[str]] = {}
+    for unit in backup[ZONE_UNITS].values():
+        for item in unit["spec"].get("recordSets", ()):
+            owners.add((_zone_of(unit), _owner_of(item)))
+            types.setdefault((_zone_of(unit), item["name"]), set()).add(item["type"])
+    # Provider state is keyed by record, so that a restored owner takes over its successor's record IDs.
+    states: dict[tuple[ObjectKey, str, str], Object] = {}
+    for unit in (*backup[ZONE_UNITS].values(), *live[ZONE_UNITS].values()):
+        results = {_owner_of(result): result for result in unit.get("status", {}).get("recordSets", ())}
+        for item in unit["spec"].get("recordSets", ()):
+            if (result := results.get(_owner_of(item))) and result.get("provider"):
+                states[_zone_of(unit), item["name"], item["type"]] = _without(result, "conditions")
+    for key, unit in (live[ZONE_UNITS] | backup[ZONE_UNITS]).items():
+        zone, current = _zone_of(unit), live[ZONE_UNITS].get(key, {"spec": {}})
+        if zone not in zones:
+            continue
+        items = list(unit["spec"].get("recordSets", ())) if key in backup[ZONE_UNITS] else []
+        for item in current["spec"].get("recordSets", ()):
+            taken = types.get((zone, item["name"]), set())
+            if (zone, _owner_of(item)) in owners or item["type"] in taken:
+                continue
+            if _owner_of(item) in pruned:
+                items.append(item | {"deletionRequested": True})
+            elif not taken or "CNAME" not in {item["type"], *taken}:
+                items.append(item)
+        spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
+        newest = current.get("status") or _without(unit.get("status", {}), "withdrawals")
+        status = _without(newest, "conditions", "observedGeneration")
+        if "zone" in status:
+            status["zone"] = _without(status["zone"], "conditions")
+        # During a handover, two items have the same record. The terminating one keeps its state.
+        status["recordSets"] = [
+            state | {field: item[field] for field in ("recordSetNamespace", "recordSetName")}
+            for item in sorted(items, key=lambda item: not item.get("deletionRequested"))
+            if (state := states.pop((zone, item["name"], item["type"]), None))
+        ]
+        yield key, unit | {"spec": spec, "status": status}
+
+
+def _zone_of(unit: Object) -> ObjectKey:
+    return ObjectKey(**unit["spec"]["zone"]["ref"])
+
+
+def _owner_of(item: Object) -> ObjectKey:
+    return ObjectKey(item["recordSetNamespace"], item["recordSetName"])
+
+
+def _is_terminating(obj: Object) -> bool:
+    return "deletionTimestamp" in obj["metadata"]
+
+
+def _without(obj: Object, *fields: str) -> Object:
+    return {field: value for field, value in obj.items() if field not in fields}
