@@ -486,6 +486,10 @@ spec:
                       type: object
                       description: Rules for RecordSets that share a DNS name.
                       properties:
+                        atomicReplacement:
+                          type: boolean
+                          description: Whether the provider replaces records in one step. If true, a RecordSet enters the
+                            ZoneUnit as soon as deletion is requested for the RecordSets that it conflicts with.
                         disableValidations:
                           type: array
                           description: Core validations that the provider disables.

@@ -76,7 +76,7 @@ InvalidCredentialSource:
   meaning: The identity specifies an unsupported credential source.
   action: Correct the field named in the message.
 InvalidHostname:
-  meaning: The hostname is not a valid DNS name.
+  meaning: The hostname is not a valid DNS name, or is its own target.
   action: Correct the Service annotation or the HTTPRoute.
 InvalidIdentityRef:
   meaning: The ZoneClass omits a required identity, references one that the provider does not use, or references a rejected
@@ -150,8 +150,8 @@ ProviderAccessDenied:
   meaning: The provider's API denied the request.
   action: Compare the credentials' permissions with those in the provider's guide. For Route 53, see `docs/route53-policy.json`.
 ProviderChangeDeferred:
-  meaning: The change is waiting for other changes in the zone.
-  action: If the condition persists, check the Zone's Programmed condition.
+  meaning: The change is waiting for other changes in the zone, or for a replacement that the provider rejected.
+  action: If the condition persists, check the Programmed condition of the Zone, or of the RecordSet named in the message.
 ProviderChangePending:
   meaning: A change is in progress or is waiting for the prerequisite named in the message.
   action: If the change guard blocked it, review it with `dns-api plan` and add the confirmation annotation from the message.

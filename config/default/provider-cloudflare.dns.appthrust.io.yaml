@@ -205,6 +205,7 @@ spec:
       - name: forbid-cname-apex
         when: self.spec.type == 'CNAME'
     zoneUnit:
+      atomicReplacement: true
       disableValidations:
       - name: forbid-cname-coexistence
         when: self.type == 'CNAME' && other.type in ['TXT', 'MX', 'CAA']

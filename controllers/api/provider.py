@@ -213,6 +213,13 @@ class RecordSetContract(ClaimContract):
 class ZoneUnitContract(Model):
     """The rules for RecordSets that share a DNS name."""
 
+    atomic_replacement: Annotated[
+        bool | None,
+        Field(
+            description="Whether the provider replaces records in one step. If true, a RecordSet enters the ZoneUnit "
+            "as soon as deletion is requested for the RecordSets that it conflicts with."
+        ),
+    ] = None
     disable_validations: Annotated[
         tuple[ValidationToggle, ...],
         Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),

@@ -194,6 +194,8 @@ spec:
         when: has(self.spec.options) && has(self.spec.options.alias)
       - name: forbid-txt-non-printable-ascii
         when: 'true'
+    zoneUnit:
+      atomicReplacement: true
     recordWithdrawal:
       schemas:
         statusProviderData:

@@ -6,7 +6,7 @@ import asyncio
 import re
 import socket
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, AsyncExitStack, contextmanager
 from dataclasses import replace
 from typing import Any
@@ -37,9 +37,11 @@ from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from standalone.up.install import publish_server_endpoint
 from tests.controllers.probe.fake_network import SOA, authoritative_reply
 from tests.controllers.providers.cloudflare import harness as cloudflare
+from tests.controllers.providers.cloudflare.fake.errors import ApiError
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind as CloudflareFault
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
 from tests.controllers.providers.route53 import harness as route53
+from tests.controllers.providers.route53.fake.errors import Fault, invalid_batch
 from tests.controllers.providers.route53.fake.errors import FaultKind as AwsFault
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.fake.zone import HostedZone
@@ -116,6 +118,14 @@ class CloudDriver(Driver):
     def record_adoption(self, domain: str, name: str) -> Object:
         """Return the `spec.adoption` for the A records of a name."""
 
+    @abstractmethod
+    def intercept_batches(self, patch: pytest.MonkeyPatch, rejected: str, after: Callable[[], None]) -> None:
+        """Reject the batches that create the address `rejected`, and call `after` whenever a batch is applied."""
+
+    @abstractmethod
+    def disconnect_next_batch(self, *, applied: bool) -> None:
+        """Close the connection of the next batch, before or after applying it."""
+
     def has_zone(self, domain: str) -> bool:
         return domain in dict(self.zones())
 
@@ -175,6 +185,22 @@ class Route53Driver(CloudDriver):
 
     def outage(self) -> AbstractContextManager[None]:
         return self._aws.faults.persistent(AwsFault.UNAVAILABLE)
+
+    def intercept_batches(self, patch: pytest.MonkeyPatch, rejected: str, after: Callable[[], None]) -> None:
+        original = HostedZone.apply
+
+        def apply(zone: HostedZone, changes: list[Any]) -> None:
+            if rejected in str([each for each in changes if each[1]["Type"] != "TXT"]):
+                raise invalid_batch(["Invalid Resource Record"])
+            original(zone, changes)
+            after()
+
+        patch.setattr(HostedZone, "apply", apply)
+
+    def disconnect_next_batch(self, *, applied: bool) -> None:
+        self._aws.faults.inject(
+            Fault(AwsFault.CUT_AFTER if applied else AwsFault.CUT_BEFORE, "ChangeResourceRecordSets")
+        )
 
     def _zone(self, domain: str) -> HostedZone:
         (zone,) = (each for each in self._aws.route53.zones.values() if each.name == f"{domain}.")
@@ -242,6 +268,21 @@ class CloudflareDriver(CloudDriver):
             yield
         finally:
             self._api.faults.clear()
+
+    def intercept_batches(self, patch: pytest.MonkeyPatch, rejected: str, after: Callable[[], None]) -> None:
+        original = self._state.batch
+
+        def batch(token: Any, zone_id: str, body: Object) -> Object:
+            if any(each.get("content") == rejected for each in body.get("posts") or ()):
+                raise ApiError(400, 9005, "Content for A record is invalid.")
+            result = original(token, zone_id, body)
+            after()
+            return result
+
+        patch.setattr(self._state, "batch", batch)
+
+    def disconnect_next_batch(self, *, applied: bool) -> None:
+        self._api.fail(CloudflareFault.AFTER_HANG_UP if applied else CloudflareFault.HANG_UP, lambda call: call.writes)
 
     def _zone_id(self, domain: str) -> str:
         (zone_id,) = (key for key, zone in self._state.zones.items() if zone["name"] == domain)

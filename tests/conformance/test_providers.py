@@ -247,6 +247,70 @@ def test_conflicting_record_set_takes_over_after_the_first_is_deleted(harness: H
     assert (case.lookup("www", "CNAME"), case.lookup("www")) == (set(), rrset("A", NEW))
 
 
+def contender(case: Scenario, number: int, value: str) -> Object:
+    """Return one of several RecordSets for `www`, with an address or a CNAME target."""
+    manifest = case.a("www", value) if value[0].isdigit() else case.record_set("www", "CNAME", {"target": value})
+    manifest["metadata"]["name"] = f"contender-{number}.{case.domain}"
+    return manifest
+
+
+def served(case: Scenario) -> list[str]:
+    return [text.rstrip(".") for _, text in case.lookup("www") | case.lookup("www", "CNAME")]
+
+
+@clouds
+@pytest.mark.parametrize("mode", ["ownership", "lost request", "lost response"])
+def test_name_exists_after_every_batch_of_a_handover(
+    harness: Harness, case: Scenario, cloud: CloudDriver, mode: str
+) -> None:
+    if mode == "ownership":
+        harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
+    current = contender(case, 0, OLD)
+    case.publish(case.zone, current)
+    history: list[list[str]] = []
+    with pytest.MonkeyPatch.context() as patch:
+        cloud.intercept_batches(patch, FOREIGN, lambda: history.append(served(case)))
+        for number, value in enumerate([OLD, NEW, "example.net", OLD], 1):
+            previous, current = current, contender(case, number, value)
+            harness.apply(current)
+            if mode != "ownership":
+                cloud.disconnect_next_batch(applied=mode == "lost response")
+            case.remove(previous)
+            case.wait_until_programmed(current)
+            assert served(case) == [value]
+    assert {len(each) for each in history} == {1}
+    case.remove(current)
+    assert served(case) == [], "the last RecordSet must own its records"
+
+
+@clouds
+@pytest.mark.parametrize(("value", "corrected"), [("example.net", True), (OLD, False)])
+def test_rejected_replacement_keeps_the_old_records(
+    harness: Harness, case: Scenario, cloud: CloudDriver, value: str, corrected: bool
+) -> None:
+    old, new = contender(case, 0, value), contender(case, 1, FOREIGN)
+    case.publish(case.zone, old)
+    history: list[list[str]] = []
+    with pytest.MonkeyPatch.context() as patch:
+        cloud.intercept_batches(patch, FOREIGN, lambda: history.append(served(case)))
+        harness.apply(new)
+        harness.delete(old)
+        case.expect(new, "False/ProviderInvalidRequest")
+        case.publish(case.a("other", OLD))
+        case.reconcile()
+        case.expect(old, "False/ProviderChangeDeferred")
+        assert new["metadata"]["name"] in str(case.get(old)["status"])
+        assert {tuple(each) for each in history} == {(value,)}
+
+        history.clear()
+        if corrected:
+            case.publish(contender(case, 1, NEW))
+        else:
+            case.remove(new)
+        harness.wait_until_deleted(old)
+        assert history == [[NEW] if corrected else []]
+
+
 @all_providers
 def test_drift_is_corrected(harness: Harness, case: Scenario) -> None:
     changed, deleted = case.a("changed", OLD, NEW), case.a("deleted", OLD)

@@ -199,6 +199,8 @@ spec:
         when: has(self.spec.options) && has(self.spec.options.alias)
       - name: forbid-txt-non-printable-ascii
         when: 'true'
+    zoneUnit:
+      atomicReplacement: true
     recordWithdrawal:
       schemas:
         statusProviderData:

@@ -30,6 +30,7 @@ from controllers.api.endpoint import (
 )
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.replacement import involves_cname
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.inputs import (
@@ -44,6 +45,7 @@ from kube.objects import ObjectKey, ResourceRef
 from zonemodel.name import Fqdn, relative_to
 
 DIGEST_CHARS: Final = 10
+ALTERNATE_NAMES: Final = 8
 COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION,)
 
 
@@ -176,6 +178,9 @@ def plan_hostname(
     hostname, zone = request.input.hostname, request.zone
     if isinstance(converted, EndpointFailure):
         return HostnamePlan(hostname, zone, failure=converted)
+    if any(target.value == hostname for target in request.input.targets):
+        message = "The hostname is its own target, so it could not be resolved. Change the hostname or the target."
+        return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, message)
     desired = []
     for index, fragment in enumerate(converted):
         failure = _check_grant(zone, fragment, inputs)
@@ -241,7 +246,7 @@ def _build_record_set(
     hostname: str, zone: Zone, index: int, fragment: Fragment, inputs: EndpointInputs
 ) -> GeneratedRecordSet:
     assert inputs.endpoint is not None, "deleted endpoints are never planned"
-    name = record_set_name(inputs.key, hostname, zone, fragment)
+    name = _select_name(hostname, zone, fragment, inputs)
     spec = {
         **fragment.dump(),
         "zoneRef": {"namespace": zone.meta.namespace, "name": zone.meta.name},
@@ -264,6 +269,27 @@ def _build_record_set(
         fragment=index,
         existing=inputs.record_set(name),
     )
+
+
+def _select_name(hostname: str, zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> str:
+    """Return the RecordSet's usual name, or an alternate if a type change is reverted while that one is terminating.
+
+    Waiting for the usual name to become free would leave the hostname without records.
+    """
+    usual = record_set_name(inputs.key, hostname, zone, fragment)
+    live = {each.meta.name: each.spec.type for each in inputs.record_sets_for(hostname) if not each.deleting}
+    if not live or usual in live:
+        return usual
+    names = [usual, *(hashed_name(usual, (usual, str(number))) for number in range(ALTERNATE_NAMES))]
+    candidates = [name for name in names if name in live]
+    existing = inputs.record_set(usual)
+    if (
+        existing is not None
+        and existing.deleting
+        and any(involves_cname(fragment.type, each) for each in live.values())
+    ):
+        candidates += [name for name in names if inputs.record_set(name) is None]
+    return next(iter(candidates), usual)
 
 
 def _is_adoption_enabled(zone: Zone, inputs: EndpointInputs) -> bool:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 from controllers.api.endpoint import EndpointRecordSet
@@ -17,12 +19,16 @@ from controllers.apps.gateway.plan import (
     HTTP_ROUTES,
     Gateway,
     HttpRoute,
+    RouteAcceptance,
+    could_attach,
     endpoint_key,
+    evaluate_route,
     is_owned_by,
     owning_gateway,
     parse_gateway,
     parse_http_route,
     plan_endpoint,
+    route_hostnames,
 )
 from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.endpoint import EndpointWriter
@@ -32,6 +38,7 @@ from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 
 WORKERS: Final = 4
 CACHE_SYNC_RETRY_S: Final = 2.0
+MOVE_POLL_S: Final = 1.0
 GATEWAY_INDEX: Final = "gateway"
 
 
@@ -78,6 +85,7 @@ class GatewayController:
         self._endpoints = endpoints
         self._grace_s = grace_s
         self._writer = writer
+        self._moving_since: dict[ObjectKey, dict[str, float]] = {}
         self.controller: Controller[ObjectKey] = Controller(
             "endpoint-gateway", self.reconcile, workers=WORKERS, max_cooldown_s=1.0
         )
@@ -98,6 +106,7 @@ class GatewayController:
         gateway = self._gateways.get(key)
         existing = self._endpoints.get(endpoint_key(key))
         if gateway is None:
+            self._moving_since.pop(key, None)
             if (
                 key not in self._gateways.undecodable
                 and existing is not None
@@ -105,15 +114,20 @@ class GatewayController:
             ):
                 await self._writer.delete(existing)
             return None
-        plan = plan_endpoint(
+        published = frozenset(existing.spec.hostnames if existing is not None else ())
+        build_plan = partial(
+            plan_endpoint,
             gateway,
             self._routes.by_index(GATEWAY_INDEX, key),
             {name.name: meta.labels for name, meta in self._context.namespaces.items()},
-            frozenset(existing.spec.hostnames) if existing is not None else frozenset(),
+            published,
             self._context.wall_clock(),
             self._grace_s,
             routes_incomplete=any(self._routes.get(each) is None for each in self._routes.undecodable),
         )
+        plan = build_plan()
+        if moving := self._track_moves(gateway, published.difference(plan.endpoint.hostnames.published)):
+            plan = replace(build_plan(moving=moving), requeue_after_s=MOVE_POLL_S)
         requeue = await self._writer.sync(plan.endpoint, ObjectReference.from_meta(GATEWAYS, gateway.meta))
         delays_s = [
             each
@@ -121,6 +135,31 @@ class GatewayController:
             if each is not None
         ]
         return Requeue(min(delays_s)) if delays_s else None
+
+    def _track_moves(self, gateway: Gateway, removed: frozenset[str]) -> frozenset[str]:
+        """Return the removed hostnames to keep until another Gateway publishes them or the grace period ends."""
+        now, previous = self._context.clock(), self._moving_since.pop(gateway.meta.key, {})
+        if not removed:
+            return removed
+        since = {hostname: previous.get(hostname, now) for hostname in self._pending_elsewhere(gateway, removed)}
+        self._moving_since[gateway.meta.key] = since
+        return frozenset(hostname for hostname, started in since.items() if now - started < self._grace_s)
+
+    def _pending_elsewhere(self, gateway: Gateway, hostnames: frozenset[str]) -> Iterator[str]:
+        """Yield the hostnames that a route requests from another Gateway, which has no RecordSets for them yet."""
+        for _, route in self._routes.items():  # noqa: PERF102 - an informer, not a dict
+            namespace = self._context.namespaces.get(ObjectKey("", route.meta.namespace))
+            labels = namespace.labels if namespace is not None else None
+            if route.meta.deleting or not could_attach(gateway, route, labels):
+                continue
+            if evaluate_route(route, self._context.wall_clock(), self._grace_s).acceptance is RouteAcceptance.REJECTED:
+                continue
+            for key in set(_parent_gateways(route)) - {gateway.meta.key}:
+                other = self._gateways.get(key)
+                pending = hostnames.intersection(route_hostnames(other, route, labels) if other else route.hostnames)
+                if pending and (endpoint := self._endpoints.get(endpoint_key(key))) is not None:
+                    pending -= {each.hostname for each in endpoint.status.hostnames if each.record_sets}
+                yield from pending
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         """Yield the owning Gateway, ignoring status-only updates."""

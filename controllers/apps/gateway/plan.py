@@ -267,13 +267,15 @@ def plan_endpoint(
     grace_s: float = ACCEPTANCE_GRACE_S,
     *,
     routes_incomplete: bool = False,
+    moving: frozenset[str] = frozenset(),
 ) -> GatewayPlan:
     """Compute the desired EndpointRecordSet of a Gateway.
 
     `published` holds the current hostnames. Those of routes with unknown acceptance are kept, and all are kept if
     some routes could not be decoded (`routes_incomplete`). `labels` maps namespaces to their labels.
+    Hostnames that are `moving` to another Gateway are kept too.
     """
-    accepted: set[str] = set(published) if routes_incomplete else set()
+    accepted: set[str] = set(published) if routes_incomplete else set(moving)
     skipped, disallowed = _SkippedHostnames(), _SkippedHostnames()
     delays_s = []
     for route in sorted((each for each in routes if not each.meta.deleting), key=lambda each: each.meta.key):
@@ -337,6 +339,11 @@ def _without(found: Mapping[str, SkippedHostname], known: Iterable[SkippedHostna
 def is_route_allowed(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
     """Return whether any referenced listener allows the route, regardless of hostnames."""
     return any(True for _ in _attached_listeners(gateway, route, labels))
+
+
+def could_attach(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
+    """Return whether any listener would allow the route if it referenced the Gateway."""
+    return any(_allows_route(listener, gateway, route, labels) for listener in gateway.listeners)
 
 
 def route_hostnames(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> set[str]:

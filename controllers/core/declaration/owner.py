@@ -46,7 +46,7 @@ class OcclusionIndex:
         """Add an admitted record set."""
         for name in {item.name, *ancestors(item.name), APEX}:
             self._subtrees[name].append(item)
-        if item.type is RecordType.NS:
+        if item.type is RecordType.NS and not (item.deletion_requested and item.name in self._cuts):
             self._cuts[item.name] = item
         elif item.type is RecordType.DNAME:
             self._dnames[item.name] = item
@@ -75,6 +75,8 @@ class OcclusionIndex:
         namespace = item.record_set_namespace
         for name in (item.name, *ancestors(item.name)):
             cut = self._cuts.get(name)
+            if cut is not None and _succeeds(item, cut):
+                cut = None
             if cut is not None and self._is_glue(item, cut):
                 continue
             if item.type is RecordType.DS and name == item.name:
@@ -102,7 +104,7 @@ class OcclusionIndex:
             ):
                 continue
             revoked = not other.allowed and namespace == self._zone.meta.namespace
-            if other.record_set_namespace not in exempt and not revoked:
+            if other.record_set_namespace not in exempt and not revoked and not _succeeds(item, other):
                 yield f"The delegation would hide RecordSet {other.key} at {other.name}. Ask its owner to delete it first."
         for name, holder in sorted(self._children.items()):
             if holder != namespace and name != item.name and is_at_or_below(name, item.name):
@@ -126,6 +128,10 @@ class OcclusionIndex:
     def _is_glue(self, item: UnitRecordSet, cut: UnitRecordSet) -> bool:
         servers = cut.ns.name_servers if cut.ns is not None else ()
         return item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{self._zone.spec.domain_name}" in servers
+
+
+def _succeeds(item: UnitRecordSet, other: UnitRecordSet) -> bool:
+    return other.deletion_requested and (other.name, other.type) == (item.name, item.type)
 
 
 CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"
@@ -199,6 +205,7 @@ class OwnerIndex:
     """The owned record sets of a zone, indexed by DNS name."""
 
     validate_pair: PairValidator = validate_cname_exclusivity
+    atomic_replacement: bool = False
     _by_name: dict[str, list[OwnedRecord]] = field(default_factory=dict)
 
     def add(self, item: UnitRecordSet, *, claim_exists: bool) -> None:
@@ -243,6 +250,8 @@ class OwnerIndex:
             desired = [item for item in desired if item.key not in errors]
 
     def _check_conflicts(self, item: UnitRecordSet, others: Collection[OwnedRecord]) -> ConditionResult:
+        if self.atomic_replacement:
+            others = [each for each in others if not each.item.deletion_requested]
         for existing in others:
             if existing.item.type == item.type:
                 return _conflict_result(existing, "")
@@ -258,9 +267,13 @@ def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
 
 
 def build_owner_index(
-    items: Iterable[UnitRecordSet], claims: Collection[ObjectKey], validator: PairValidator = validate_cname_exclusivity
+    items: Iterable[UnitRecordSet],
+    claims: Collection[ObjectKey],
+    validator: PairValidator = validate_cname_exclusivity,
+    *,
+    atomic_replacement: bool = False,
 ) -> OwnerIndex:
-    owners = OwnerIndex(validator)
+    owners = OwnerIndex(validator, atomic_replacement)
     for item in items:
         owners.add(item, claim_exists=item.key in claims)
     return owners

@@ -365,7 +365,9 @@ def _record_set_key(item: Any) -> Hashable | None:
 
 
 def _record_key(item: Any) -> Hashable | None:
-    return _string_pair(item, "name", "type")
+    """Return an item's name and type. A terminating item may share them with its replacement."""
+    key = _string_pair(item, "name", "type")
+    return (key, _record_set_key(item)) if key and item.get("deletionRequested") is True else key
 
 
 def _string_pair(item: Any, first: str, second: str) -> Hashable | None:

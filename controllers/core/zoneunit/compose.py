@@ -10,9 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.record_set import RecordSet
+from controllers.api.replacement import find_replacements, involves_cname, replacement_blocked
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, build_owner_index, sort_by_age
@@ -44,6 +46,7 @@ from controllers.core.zoneunit.guard import (
 from controllers.core.zoneunit.inputs import Resolution, ZoneInputs, class_key_of, contracts_of
 from controllers.core.zoneunit.parts import MergedZoneUnit, WriteFailure, assign_parts, item_matches_claim
 from kube.objects import ObjectKey
+from zonemodel.records import RecordType
 
 
 def migrate_storage_version(
@@ -184,9 +187,16 @@ def apply_finalizer_failures(composition: Composition, finalizer_failures: Mappi
     if composition.parts is None:
         return composition
     before = composition.current.items
+    reverted = set(finalizer_failures)
+    desired = [item for spec in composition.parts.values() for item in spec.record_sets]
+    # A deletion waits for its replacement. Some Providers make NS exclusive, like CNAME.
+    for replacement in find_replacements(desired, lambda *types: involves_cname(*types) or RecordType.NS in types):
+        added = set(replacement.new) - before.keys()
+        if not added.isdisjoint(finalizer_failures):
+            reverted.update(added, replacement.old)
     parts: dict[int, ZoneUnitSpec] = {}
     for part, spec in composition.parts.items():
-        candidates = (before.get(item.key) if item.key in finalizer_failures else item for item in spec.record_sets)
+        candidates = (before.get(item.key) if item.key in reverted else item for item in spec.record_sets)
         items = tuple(item for item in candidates if item is not None)
         if items or part == 0 or part in composition.current.part_of.values():
             parts[part] = spec.model_copy(update={"record_sets": items})
@@ -345,6 +355,9 @@ class _ZoneComposer:
             change_set, blocked = self._apply_guard()
             # Blocked updates were reverted, so check additions against a rebuilt index.
             self._admit(additions, self._build_owner_index() if blocked else owners)
+            if (held := self._hold_deletions(additions)) and change_set is not None:
+                changes = frozenset(change for change in change_set.changes if change.key not in held)
+                change_set = replace(change_set, changes=changes) if changes else None
         else:
             self.items.update((claim.key, item) for claim, item in changed)
             change_set, blocked = self._apply_guard()
@@ -369,7 +382,42 @@ class _ZoneComposer:
                 self.cache.fences[key] = fence_at(self.current.part_of[key], self.inputs.units)
 
     def _build_owner_index(self) -> OwnerIndex:
-        return build_owner_index(self.items.values(), self.claims, self.cache.pair_validator())
+        return build_owner_index(
+            self.items.values(), self.claims, self.cache.pair_validator(), atomic_replacement=self._is_atomic
+        )
+
+    @property
+    def _is_atomic(self) -> bool:
+        return bool(contracts_of(self.inputs)[1].version.zone_unit.atomic_replacement)
+
+    def _is_released(self, item: UnitRecordSet) -> bool:
+        """Return whether a terminating item may have a successor, so that a recreated RecordSet must not revive it."""
+        if not item.deletion_requested or not self._is_atomic:
+            return False
+        return any(each.name == item.name and each.key != item.key for each in self.migrated.items.values()) or any(
+            each.spec.name == item.name and each.key != item.key for each in self.claims.values()
+        )
+
+    def _hold_deletions(self, additions: Iterable[RecordSet]) -> set[ObjectKey]:
+        """Keep generated records until their endpoint's change to or from a CNAME is admitted, and return their keys.
+
+        An endpoint deletes its A and AAAA RecordSets one at a time, and other RecordSets may block its CNAME.
+        """
+        waiting = {source: claim for claim in additions if claim.key not in self.items and (source := _source(claim))}
+        if not waiting or not self._is_atomic:
+            return set()
+        replaced = {key for each in find_replacements(self.items.values()) for key in each.old}
+        held = set()
+        for key, item in self.migrated.items.items():
+            claim = self.claims.get(key)
+            if claim is None or item.deletion_requested or not item.allowed or not self.items[key].deletion_requested:
+                continue
+            successor = waiting.get(_source(claim))
+            if successor is not None and key not in replaced and involves_cname(item.type, successor.spec.type):
+                held.add(key)
+                self.items[key] = item
+                self.results[key] = condition_unknown(Reason.RECONCILING, replacement_blocked(successor.key).message)
+        return held
 
     def _apply_guard(self) -> tuple[GuardedChangeSet | None, Results]:
         """Revert the changes that the guard blocks. Return the change set and the blocked RecordSets' conditions."""
@@ -393,7 +441,7 @@ class _ZoneComposer:
             if claim.meta.deleting:
                 self.items[key] = _with_deletion_requested(item)
                 self.results[key] = ACCEPTED
-            elif claim.spec.type != item.type or claim.spec.name != item.name:
+            elif claim.spec.type != item.type or claim.spec.name != item.name or self._is_released(item):
                 self.items[key] = _with_deletion_requested(item)
                 message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
                 self.results[key] = condition_unknown(Reason.RECONCILING, message)
@@ -459,6 +507,14 @@ class _ZoneComposer:
             adoption=self.payloads.payloads.get("adoption"),
             parent_refs=self.inputs.authority.parent_refs or None,
         )
+
+
+def _source(claim: RecordSet) -> tuple[str, ...]:
+    """Identify the endpoint and DNS name that a RecordSet was generated for. Empty if it was not generated."""
+    labels = claim.meta.labels
+    if OWNER_NAME_LABEL not in labels:
+        return ()
+    return claim.meta.namespace, labels.get(OWNER_NAMESPACE_LABEL, ""), labels[OWNER_NAME_LABEL], claim.spec.name
 
 
 def _is_composed(claim: RecordSet, item: UnitRecordSet) -> bool:

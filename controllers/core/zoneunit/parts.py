@@ -121,9 +121,13 @@ def estimate_size_bytes(item: UnitRecordSet) -> int:
 
 def _first_fit(additions: Iterable[UnitRecordSet], parts: dict[int, list[UnitRecordSet]]) -> None:
     used = {part: sum(map(estimate_size_bytes, items)) for part, items in parts.items()}
+    # A replacement joins the part of the item that it replaces, even a full one, so that one write carries both.
+    vacated = {item.name: part for part in sorted(parts) for item in parts[part] if item.deletion_requested}
     for item in additions:
         size = estimate_size_bytes(item)
-        part = next((part for part in sorted(used) if used[part] + size <= MAX_PART_BYTES), None)
+        part = vacated.get(item.name)
+        if part is None:
+            part = next((part for part in sorted(used) if used[part] + size <= MAX_PART_BYTES), None)
         if part is None:
             part = next(number for number in range(len(used) + 1) if number not in used)
         parts.setdefault(part, []).append(item)

@@ -319,6 +319,7 @@ def provider_manifest() -> dict[str, Any]:
             ),
         ),
         zone_unit=ZoneUnitContract(
+            atomic_replacement=True,
             disable_validations=(
                 ValidationToggle(
                     name="forbid-cname-coexistence",

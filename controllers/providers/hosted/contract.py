@@ -29,6 +29,7 @@ from controllers.api.provider import (
     ZoneClassSchemas,
     ZoneContract,
     ZoneSchemas,
+    ZoneUnitContract,
     build_provider_manifest,
     empty_payload_schema,
     payload_schema,
@@ -150,6 +151,7 @@ def provider_manifest() -> dict[str, Any]:
                 status_provider_data=empty_payload_schema("Always empty for hosted RecordSets."),
             ),
         ),
+        zone_unit=ZoneUnitContract(atomic_replacement=True),
         record_withdrawal=RecordWithdrawalContract(
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),

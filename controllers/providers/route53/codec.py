@@ -392,11 +392,12 @@ class BatchSize:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A record set change. `item` is the RecordSet that requires it."""
+    """A record set change. `item` is the RecordSet that requires it. A name's `atomic` changes are never split."""
 
     action: ChangeAction
     record: Route53Record
     item: ObjectKey
+    atomic: bool = False
 
     @property
     def size(self) -> BatchSize:
@@ -424,7 +425,9 @@ def group_changes(changes: Iterable[Change]) -> list[ChangeGroup]:
         if group[0].action is ChangeAction.DELETE and batch_size([tuple(group)]).fits:
             groups.append(tuple(group))
         else:
-            groups += [(change,) for change in group]
+            groups += [(change,) for change in group if not change.atomic]
+            if atomic := tuple(change for change in group if change.atomic):
+                groups.append(atomic)
     return groups
 
 
@@ -454,12 +457,12 @@ def batch_size(groups: Iterable[ChangeGroup]) -> BatchSize:
 def split_batch(groups: Sequence[ChangeGroup]) -> list[list[ChangeGroup]]:
     """Split a rejected batch into smaller ones, or return an empty list if it is indivisible.
 
-    A single group is split by RecordSet, so that an invalid write does not block a deletion.
+    A single group is split by RecordSet, so that an invalid write does not block an unrelated deletion.
     """
     if len(groups) > 1:
         middle = len(groups) // 2
         return [list(groups[:middle]), list(groups[middle:])]
-    by_item: dict[ObjectKey, list[Change]] = {}
+    by_item: dict[ObjectKey | None, list[Change]] = {}
     for change in groups[0] if groups else ():
-        by_item.setdefault(change.item, []).append(change)
+        by_item.setdefault(None if change.atomic else change.item, []).append(change)
     return [[tuple(changes)] for changes in by_item.values()] if len(by_item) > 1 else []

@@ -467,10 +467,7 @@ def provider_manifest() -> dict[str, Any]:
                 )
             ),
         ),
-        zone_unit=ZoneUnitContract(
-            # A terminating RecordSet may overlap with a CNAME, or vice versa, because one batch replaces it.
-            disable_validations=(ValidationToggle(name="forbid-cname-coexistence", when="self.deletionRequested"),)
-        ),
+        zone_unit=ZoneUnitContract(atomic_replacement=True),
     )
     spec = ProviderSpec(display=Display(name="Amazon Route 53", description=_DESCRIPTION), versions=(version,))
     return build_provider_manifest(PROVIDER_NAME, spec)

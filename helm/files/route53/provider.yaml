@@ -183,6 +183,4 @@ spec:
       - name: require-aaaa-addresses
         when: has(self.spec.options) && has(self.spec.options.alias)
     zoneUnit:
-      disableValidations:
-      - name: forbid-cname-coexistence
-        when: self.deletionRequested
+      atomicReplacement: true

@@ -171,13 +171,13 @@ class Harness:
             await self.set_route_status(name, gateway, accepted)
 
     async def set_route_status(
-        self, route: str, gateway: str, accepted: bool, since: str = "2020-01-01T00:00:00Z"
+        self, route: str, gateway: str, accepted: bool, since: str = "2020-01-01T00:00:00Z", generation: int = 1
     ) -> None:
         condition = {
             "type": "Accepted",
             "status": str(accepted),
             "reason": "Accepted" if accepted else "NoMatchingParent",
-            "observedGeneration": 1,
+            "observedGeneration": generation,
             "lastTransitionTime": since,
             "message": "",
         }

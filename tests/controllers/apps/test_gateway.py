@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
+import pytest
+
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS
 from controllers.apps.gateway.plan import (
     GATEWAYS,
@@ -95,6 +97,22 @@ async def test_rejected_route_stays_published_during_grace_period(harness: Harne
     await harness.set_route_status("one", "edge", accepted=False, since="2020-01-01T00:00:00Z")
     await harness.until_records(B)
     await harness.until_reason(EDGE, "a.example.test", "False/RouteNotAccepted")
+
+
+@pytest.mark.parametrize("accepted", [True, False])
+async def test_moved_route_stays_published_until_the_new_gateway_decides(harness: Harness, accepted: bool) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.gateway("edge", "192.0.2.1")
+    await harness.gateway("next", "192.0.2.2")
+    await harness.route("one", "edge", "a.example.test")
+    await harness.until_records(A)
+    patch = {"spec": {"parentRefs": [{"name": "next"}]}}
+    await harness.client.patch_merge(HTTP_ROUTES, patch, namespace=NAMESPACE, name="one")
+    await harness.route("two", "edge", "b.example.test")
+    await harness.until_records(A, B)
+    assert "a.example.test" in (await harness.get(ENDPOINT_RECORD_SETS, EDGE))["spec"]["hostnames"]
+    await harness.set_route_status("one", "next", accepted, generation=2)
+    await harness.until_records(B, *([("a", "A", "192.0.2.2")] if accepted else []))
 
 
 async def test_deleting_gateway_deletes_its_records(harness: Harness) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
+from controllers.api.group import RECORD_SETS
 from controllers.apps.service.controller import (
     HOSTNAMES_ANNOTATION,
     LEGACY_ANNOTATION,
@@ -182,3 +183,31 @@ async def test_endpoint_is_created_after_conflicting_one_is_deleted(
     await harness.until_records(("mine", "A", "192.0.2.1"))
     await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name=SHOP.name)
     await harness.until_records(RECORD)
+
+
+async def test_hostname_that_is_its_own_target_keeps_its_records(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until_records(("shop", "A", "192.0.2.1"))
+    await harness.set_load_balancer("shop", "shop.example.test")
+    (key,) = await harness.endpoints()
+    await harness.until_reason(key.name, "shop.example.test", "False/InvalidHostname")
+    assert await harness.records() == {("shop", "A", "192.0.2.1")}
+
+
+async def test_reverted_type_change_does_not_wait_for_the_terminating_record_set(harness: Harness) -> None:
+    old = ("shop", "A", "192.0.2.1")
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "shop.example.test", "192.0.2.1")
+    await harness.until_records(old)
+    name = (await harness.client.list(RECORD_SETS)).items[0]["metadata"]["name"]
+    patch = {"metadata": {"finalizers": ["example.test/hold"]}}
+    await harness.client.patch_merge(RECORD_SETS, patch, namespace=NAMESPACE, name=name)
+    await harness.set_load_balancer("shop", "lb.example.net")
+
+    async def is_terminating() -> bool:
+        return "deletionTimestamp" in (await harness.get(RECORD_SETS, name))["metadata"]
+
+    await harness.until(is_terminating)
+    await harness.set_load_balancer("shop", "192.0.2.2")
+    await harness.until_records(old, ("shop", "A", "192.0.2.2"))

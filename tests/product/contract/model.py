@@ -197,11 +197,9 @@ class Model:
     def _successors(self) -> list[Key]:
         """Return the expected owners: existing owners first, then the oldest non-conflicting RecordSets.
 
-        A terminating owner blocks others in the first reconcile and is gone in the second.
+        A terminating owner does not block its successors.
         """
-        terminating = {key for key in self.owned if self.claims[key].deleting}
-        owners = self._joined(list(self.owned))
-        return self._joined([key for key in owners if key not in terminating])
+        return self._joined([key for key in self.owned if not self.claims[key].deleting])
 
     def _joined(self, owners: list[Key]) -> list[Key]:
         newcomers = sorted(

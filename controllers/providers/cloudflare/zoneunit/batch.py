@@ -14,6 +14,7 @@ from itertools import groupby
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.replacement import replacement_blocked
 from controllers.providers.cloudflare.client import CloudflareClient
 from controllers.providers.cloudflare.codec import Change, CloudflareRecord, merge_changes
 from controllers.providers.cloudflare.errors import (
@@ -59,18 +60,25 @@ def build_batches(
             size += part_size
     if pending:
         yield BatchRequest(tuple(pending))
-    yield from (BatchRequest((plan,)) for plan in sorted(isolated, key=_sort_key))
+    yield from _indivisible(isolated)
 
 
 def split_batch(request: BatchRequest) -> tuple[BatchRequest, ...]:
-    """Split a rejected batch, by name where possible. A batch with a single plan yields no parts."""
+    """Split a rejected batch, by name where possible. A single plan or replacement yields no parts."""
     groups = [tuple(group) for group in group_by_name(request.plans)]
     if len(groups) > 1:
         middle = len(groups) // 2
         return _merge_groups(groups[:middle]), _merge_groups(groups[middle:])
-    if len(request.plans) > 1:
-        return tuple(BatchRequest((plan,)) for plan in sorted(request.plans, key=_sort_key))
-    return ()
+    parts = _indivisible(request.plans)
+    return parts if len(parts) > 1 else ()
+
+
+def _indivisible(plans: Iterable[ItemPlan]) -> tuple[BatchRequest, ...]:
+    """Return one batch for each replacement and each other plan, deletions first."""
+    groups: dict[str | ObjectKey, list[ItemPlan]] = {}
+    for plan in sorted(plans, key=_sort_key):
+        groups.setdefault(plan.item.name if plan.atomic else plan.item.key, []).append(plan)
+    return tuple(BatchRequest(tuple(group)) for group in groups.values())
 
 
 def _merge_groups(groups: Iterable[Sequence[ItemPlan]]) -> BatchRequest:
@@ -82,7 +90,7 @@ def _split_to_fit(group: Sequence[ItemPlan], limit: int) -> Iterator[list[ItemPl
     if sum(plan.change.size for plan in group) <= limit:
         yield list(group)
     else:
-        yield from ([plan] for plan in sorted(group, key=_sort_key))
+        yield from (list(part.plans) for part in _indivisible(group))
 
 
 def group_by_name(plans: Iterable[ItemPlan]) -> Iterator[list[ItemPlan]]:
@@ -152,8 +160,9 @@ class BatchSubmitter:
             plan.item.key
             for group in group_by_name(request.plans)
             if sum(each.change.net_added for each in group) >= self.min_rejected_growth
-            for plan in group
-            if plan.change.net_added >= self.min_rejected_growth
+            for part in _indivisible(group)
+            if part.change.net_added >= self.min_rejected_growth
+            for plan in part.plans
         }
         self._set_outcome(
             BatchRequest(tuple(each for each in request.plans if each.item.key in over_quota)), self.quota_result
@@ -231,4 +240,8 @@ class BatchSubmitter:
 
     def _set_outcome(self, request: BatchRequest, outcome: ChangeResult) -> None:
         for plan in request.plans:
-            self.outcomes[plan.item.key] = outcome
+            if outcome.rejected and plan.successor is not None:
+                # Only the new side backs off, so correcting or deleting it takes effect at once.
+                self.outcomes[plan.item.key] = ChangeResult(replacement_blocked(plan.successor))
+            else:
+                self.outcomes[plan.item.key] = outcome

@@ -7,12 +7,14 @@ are never modified; they cause a conflict instead.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
+from copy import copy
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.replacement import find_replacements, replacement_blocked
 from controllers.providers.cloudflare.codec import Change, CloudflareRecord
 from controllers.providers.cloudflare.zoneunit.state import (
     DesiredRecord,
@@ -20,6 +22,7 @@ from controllers.providers.cloudflare.zoneunit.state import (
     DesiredRecordSet,
     RecordIntent,
 )
+from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 
 
@@ -28,16 +31,23 @@ class ObservedRecords:
 
     def __init__(self, records: Sequence[CloudflareRecord], listed_at: datetime) -> None:
         self.listed_at = listed_at
+        self._hidden: frozenset[str] = frozenset()
         self._by_id = {record.id: record for record in records}
         self._by_name: dict[str, list[CloudflareRecord]] = defaultdict(list)
         for record in records:
             self._by_name[record.name].append(record)
 
     def with_ids(self, ids: Iterable[str]) -> list[CloudflareRecord]:
-        return [self._by_id[record] for record in ids if record in self._by_id]
+        return [self._by_id[record] for record in ids if record in self._by_id and record not in self._hidden]
 
     def at_name(self, name: str) -> Sequence[CloudflareRecord]:
-        return self._by_name.get(name, ())
+        return [each for each in self._by_name.get(name, ()) if each.id not in self._hidden]
+
+    def without(self, ids: Iterable[str]) -> ObservedRecords:
+        """Return a view that omits these records."""
+        view = copy(self)
+        view._hidden = self._hidden.union(ids)
+        return view
 
 
 NOT_ALLOWED: Final = "The Zone no longer allows this RecordSet. Its Cloudflare records are left unchanged."
@@ -85,6 +95,10 @@ class ItemPlan:
     """IDs of conflicting unowned records with the same name and type."""
     unlisted_ids: tuple[str, ...] = ()
     """IDs of owned records that the listing omitted, kept in case they reappear."""
+    atomic: bool = False
+    """Whether the change must share a batch with the other atomic changes to its name."""
+    successor: ObjectKey | None = None
+    """The RecordSet whose records replace these in the same batch."""
 
     @property
     def remaining_ids(self) -> tuple[str, ...]:
@@ -145,6 +159,27 @@ def reject_type_conflicts(plans: Sequence[ItemPlan], observed: ObservedRecords) 
         if all(new is old for new, old in zip(blocked, results, strict=True)):
             return results
         results = blocked
+
+
+def types_conflict(first: RecordType, second: RecordType) -> bool:
+    return second in _CONFLICTING_TYPES.get(first, _DEFAULT_CONFLICTING_TYPES)
+
+
+def couple_replacements(plans: Sequence[ItemPlan], rejected: Container[ObjectKey] = ()) -> list[ItemPlan]:
+    """Make the changes of each replacement atomic, or cancel them if a member is blocked or `rejected`."""
+    by_key = {plan.item.key: plan for plan in plans}
+    for replacement in find_replacements((plan.item.source for plan in plans if not plan.deleted), types_conflict):
+        blockers = [key for key in replacement.members if by_key[key].condition is not None or key in rejected]
+        for key in replacement.members:
+            plan = by_key[key]
+            if not plan.change or key in blockers:
+                continue
+            if blockers:
+                by_key[key] = block_plan(plan, replacement_blocked(blockers[0]))
+            elif any(by_key[each].change for each in replacement.new):
+                successor = replacement.new[0] if key in replacement.old else None
+                by_key[key] = replace(plan, atomic=True, successor=successor)
+    return list(by_key.values())
 
 
 def block_plan(plan: ItemPlan, condition: ConditionResult) -> ItemPlan:

@@ -17,6 +17,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
+from controllers.api.replacement import find_replacements
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnitStatus
 from controllers.providers.cloudflare.client import CloudflareClient, RecordListing
 from controllers.providers.cloudflare.codec import Change, CloudflareRecord, CloudflareZone, is_valid_id
@@ -36,9 +37,11 @@ from controllers.providers.cloudflare.zoneunit.plan import (
     ItemPlan,
     ObservedRecords,
     RecordSetState,
+    couple_replacements,
     plan_item,
     reject_duplicates,
     reject_type_conflicts,
+    types_conflict,
 )
 from controllers.providers.cloudflare.zoneunit.state import DesiredRecordSet, Intents, RejectedChange, ZoneCache
 from controllers.providers.cloudflare.zoneunit.zone import PROGRAMMED
@@ -157,13 +160,25 @@ class RecordSetSyncer:
         deferred: Container[ObjectKey],
     ) -> list[ItemPlan]:
         grace = timedelta(seconds=self.intervals.grace_s)
+        views: dict[ObjectKey, ObservedRecords] = {}
 
         def plan(item: DesiredRecordSet, extra_ids: tuple[str, ...] = ()) -> ItemPlan:
             if item.key in deferred:
                 return ItemPlan(item, condition=LOOKUP_DEFERRED)
             ids = (*recorded_ids(statuses.get(item.key)), *extra_ids)
-            return plan_item(item, RecordSetState(ids, intents.records.get(item.key)), observed, grace)
+            return plan_item(
+                item, RecordSetState(ids, intents.records.get(item.key)), views.get(item.key, observed), grace
+            )
 
+        # The members of a replacement can have equal records, so hide from each what belongs to the others.
+        by_key = {item.key: item for item in items}
+        for replacement in find_replacements((item.source for item in items), types_conflict):
+            taken = [each for key in replacement.new for each in recorded_ids(statuses.get(key))]
+            remaining = observed
+            for key in replacement.old:
+                views[key] = remaining.without(taken)
+                remaining = remaining.without(plan(by_key[key]).change.deletes)
+            views.update(dict.fromkeys(replacement.new, remaining))
         plans = [plan(item) for item in items]
         if self.registry is not None:
             plans = await self.registry.evaluate(
@@ -173,20 +188,28 @@ class RecordSetSyncer:
             _enforce_batch_limit(each, self.remote_zone.batch_limit)
             for each in reject_type_conflicts(reject_duplicates(plans), observed)
         ]
-        return await self.registry.publish(plans) if self.registry is not None else plans
+        if self.registry is not None:
+            plans = await self.registry.publish(couple_replacements(plans))
+        rejected = {each.item.key for each in plans if (found := self._rejection(each)) and self.now < found.until}
+        return couple_replacements(plans, rejected)
 
-    async def _submit(self, plans: Iterable[ItemPlan], submitter: BatchSubmitter) -> None:
+    def _rejection(self, plan: ItemPlan) -> RejectedChange | None:
+        rejection = self.cache.rejections.get(plan.item.key)
+        return rejection if rejection is not None and rejection.change == plan.change else None
+
+    async def _submit(self, plans: Sequence[ItemPlan], submitter: BatchSubmitter) -> None:
         fresh, isolated = [], []
+        retried = {plan.item.name for plan in plans if plan.atomic and self._rejection(plan)}
         for plan in plans:
-            rejection = self.cache.rejections.get(plan.item.key)
             if not plan.change:
                 continue
-            if rejection is None or rejection.change != plan.change:
-                fresh.append(plan)
-            elif self.now < rejection.until:
+            rejection = self._rejection(plan)
+            if rejection is not None and self.now < rejection.until:
                 submitter.outcomes[plan.item.key] = ChangeResult(rejection.condition)
-            else:
+            elif rejection is not None or (plan.atomic and plan.item.name in retried):
                 isolated.append(plan)
+            else:
+                fresh.append(plan)
         await submitter.run(
             build_batches(fresh, min(MAX_CHANGES_PER_REQUEST, self.remote_zone.batch_limit), isolated=isolated)
         )
@@ -208,7 +231,10 @@ class RecordSetSyncer:
                 self.events.records_adopted(self.zone, plan)
             old = self.cache.rejections.get(key)
             repeated = old is not None and old.change == plan.change
-            if outcome is not None and (outcome.rejected or outcome.applied):
+            if outcome is not None and plan.atomic and outcome.condition == RECORD_MISSING and not repeated:
+                # The missing record was the predecessor's, so the same change may succeed after the next listing.
+                rejections[key] = RejectedChange(plan.change, RECORD_MISSING, self.intervals.confirm_s, self.now)
+            elif outcome is not None and (outcome.rejected or outcome.applied):
                 condition = CHANGE_NOT_VISIBLE if outcome.applied else outcome.condition
                 condition = STILL_LISTED if condition == RECORD_MISSING else condition
                 wait_s = self.intervals.rejection_retry_s

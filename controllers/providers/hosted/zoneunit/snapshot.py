@@ -11,6 +11,7 @@ from enum import Enum, auto
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult
+from controllers.api.replacement import find_replacements
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.shared.reporter import Debouncer
@@ -109,6 +110,8 @@ class SnapshotContent:
 
     entries: SnapshotEntries
     dispositions: tuple[tuple[Disposition, ...], ...]
+    blockers: Mapping[ObjectKey, ObjectKey] = field(default_factory=dict)
+    """The invalid replacement of each terminating RecordSet whose records are kept."""
 
 
 def needs_base(parts: Iterable[DesiredRecordSets], frozen: bool, hosts: NameServerHosts = frozenset()) -> bool:
@@ -122,10 +125,27 @@ def build_content(
     """Build the next snapshot's content from the previous entries in `base`. If `frozen`, only deletions apply."""
     entries: dict[RecordKey, SnapshotEntry] = {}
     owners: set[RecordKey] = set()
+    blockers: dict[ObjectKey, ObjectKey] = {}
+    parts = tuple(parts)
+    if replacements := find_replacements(item.source for items in parts for item in items):
+        by_key = {item.key: item for items in parts for item in items}
+        for replacement in replacements:
+            if all(_is_blocked(by_key[key], hosts) for key in replacement.new):
+                for key in replacement.old:
+                    if (entry := base.get(by_key[key].record_key)) is not None:
+                        entries[entry.key], blockers[key] = entry, replacement.new[0]
+    if vacated := {item.record_key for items in parts for item in items if item.source.deletion_requested}:
+        # A successor that may not be published must not inherit its predecessor's records.
+        vacated -= {
+            item.record_key
+            for item in _active_items(parts)
+            if item.record_key in vacated and item.entry == base.get(item.record_key)
+        }
+        base = {key: entry for key, entry in base.items() if key not in vacated}
     dispositions = tuple(
         tuple(_add_item(item, base, frozen, hosts, entries, owners) for item in items) for items in parts
     )
-    return SnapshotContent(entries, dispositions)
+    return SnapshotContent(entries, dispositions, blockers=blockers)
 
 
 def desired_entries(parts: Iterable[DesiredRecordSets]) -> SnapshotEntries:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason, condition_false
+from controllers.api.replacement import replacement_blocked
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
@@ -193,6 +194,7 @@ class _ItemEvaluator:
         frozen: bool,
     ) -> None:
         self._desired = content.entries
+        self._blockers = content.blockers
         self._published = history.entries
         self._history = history
         self._rollout = rollout
@@ -232,6 +234,8 @@ class _ItemEvaluator:
         return result
 
     def _evaluate_deletion(self, item: DesiredRecordSet) -> ItemResult:
+        if item.key in self._blockers:
+            return ItemResult(replacement_blocked(self._blockers[item.key]))
         if not self._is_published(item):
             return self._blocked
         if self._rollout.is_removed(self._history.changed_in(item.record_key)):

@@ -5,12 +5,13 @@ A record set is owned if the provider state says so or it is adopted. Other reco
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.replacement import find_replacements, replacement_blocked
 from controllers.providers.route53.codec import (
     Change,
     ChangeAction,
@@ -50,6 +51,8 @@ class ItemPlan:
     changes: tuple[Change, ...] = ()
     condition: ConditionResult | None = None
     retained: bool = False
+    successor: ObjectKey | None = None
+    """The RecordSet whose records replace these in the same batch."""
 
 
 DELETION_INTENT: Final = "nothing"
@@ -94,21 +97,49 @@ def plan_items(
 ) -> dict[ObjectKey, ItemPlan]:
     in_use: set[RecordKey] = set()
     plans: dict[ObjectKey, ItemPlan] = {}
-    # Plan deletions first, because a name and type cannot be reused until its deletion completes.
-    for item in sorted(desired, key=lambda each: not each.source.deletion_requested):
+    vacated: set[RecordKey] = set()
+    # Plan deletions first, because their replacements are created in the same batch.
+    ordered = sorted(desired, key=lambda each: not each.source.deletion_requested)
+    predecessors = {key: each.old for each in find_replacements(item.source for item in ordered) for key in each.new}
+    for item in ordered:
         current = _applicable_state(record_states.get(item.key), zone_id, item.record_key)
-        existing = observed.get(item.record_key, ())
+        existing = () if item.record_key in vacated else observed.get(item.record_key, ())
         if item.source.deletion_requested:
             plan = _plan_deletion(item, current, existing)
             if plan.changes:
-                in_use.add(item.record_key)
+                vacated.add(item.record_key)
         elif item.record_key in in_use:
             plan = _skip(item, current, DUPLICATE)
         else:
             in_use.add(item.record_key)
-            plan = _plan_sync(item, current, existing, RecordSetState(zone_id, item.record_key))
+            replaces = any(plans[key].changes for key in predecessors.get(item.key, ()))
+            plan = _plan_sync(item, current, existing, RecordSetState(zone_id, item.record_key), replaces=replaces)
         plans[item.key] = plan
     return plans
+
+
+def couple_replacements(
+    plans: Mapping[ObjectKey, ItemPlan], rejected: Container[ObjectKey]
+) -> dict[ObjectKey, ItemPlan]:
+    """Make the changes of each replacement atomic, or cancel them if a member is blocked or `rejected`."""
+    coupled = dict(plans)
+    for replacement in find_replacements(
+        each.item.source for each in plans.values() if each.action is not ItemAction.DELETED
+    ):
+        blockers = [key for key in replacement.members if plans[key].action is ItemAction.SKIP or key in rejected]
+        fits = batch_size(plans[key].changes for key in replacement.members).fits
+        for key in replacement.members:
+            plan = plans[key]
+            if not plan.changes or key in blockers:
+                continue
+            if blockers or not fits:
+                condition = replacement_blocked(blockers[0]) if blockers else TOO_LARGE
+                coupled[key] = _skip(plan.item, plan.current_state, condition)
+            elif any(plans[each].changes for each in replacement.new):
+                changes = tuple(replace(change, atomic=True) for change in plan.changes)
+                successor = replacement.new[0] if key in replacement.old else None
+                coupled[key] = replace(plan, changes=changes, successor=successor)
+    return coupled
 
 
 def _plan_deletion(
@@ -129,6 +160,8 @@ def _plan_sync(
     current: RecordSetState | None,
     existing: tuple[Route53Record, ...],
     owned_state: RecordSetState,
+    *,
+    replaces: bool,
 ) -> ItemPlan:
     if not item.source.allowed:
         return _skip(item, current, NOT_ALLOWED)
@@ -136,7 +169,7 @@ def _plan_sync(
         return _skip(item, current)
     can_adopt = is_adoption_enabled(item.source.adoption)
     if not existing:
-        if current is None and can_adopt:
+        if current is None and can_adopt and not replaces:
             return _skip(item, current, NOT_FOUND)
         intended = replace(owned_state, intent=fingerprint(item.record))
         return ItemPlan(

@@ -18,9 +18,15 @@ from controllers.api.condition import (
     condition_false,
     condition_unknown,
 )
+from controllers.api.replacement import replacement_blocked
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.codec import Change, ObservedRecords
-from controllers.providers.route53.errors import NotFoundError, Route53Error, ServiceUnavailableError
+from controllers.providers.route53.errors import (
+    BatchRejectedError,
+    NotFoundError,
+    Route53Error,
+    ServiceUnavailableError,
+)
 from controllers.providers.route53.zoneunit.batch import (
     BatchResult,
     ChangeQueue,
@@ -31,7 +37,7 @@ from controllers.providers.route53.zoneunit.batch import (
 )
 from controllers.providers.route53.zoneunit.events import ProviderEvents
 from controllers.providers.route53.zoneunit.ownership import EntryChanges, OwnershipRegistry
-from controllers.providers.route53.zoneunit.plan import ItemAction, ItemPlan, plan_items
+from controllers.providers.route53.zoneunit.plan import ItemAction, ItemPlan, couple_replacements, plan_items
 from controllers.providers.route53.zoneunit.state import (
     DesiredRecordSet,
     DesiredRecordSets,
@@ -127,9 +133,11 @@ class RecordSetSyncer:
         self._emit_in_sync_events(record_states)
         plans = await self._plan_changes(zone_id, desired, record_states, observed)
         self._emit_plan_events(plans, record_states)
-        results = {key: _result_without_changes(plan) for key, plan in plans.items()}
         conflicts = ConflictIndex(observed)
-        queue = self._build_queue(plans, results, conflicts)
+        rejected = self._find_rejections(plans, conflicts)
+        plans = couple_replacements(plans, rejected)
+        results = {key: _result_without_changes(plan) for key, plan in plans.items()}
+        queue = self._build_queue(plans, results, rejected)
         entries = self._plan_ownership(queue, plans, results)
         queue = queue.without(entries.errors)
         if any(_is_new_intent(plans[change.item]) for change in queue.changes):
@@ -138,7 +146,10 @@ class RecordSetSyncer:
         if not queue.batch:
             return self._build_sync_result(results, state)
         submission = await submit(self._client, zone_id, queue)
-        self._rejections.record(queue.changes, submission, conflicts)
+        # Only the new side of a replacement backs off, so correcting or deleting it takes effect at once.
+        self._rejections.record(
+            (each for each in queue.changes if plans[each.item].successor is None), submission, conflicts
+        )
         results |= self._batch_results(queue, plans, submission)
         sync_result = self._build_sync_result(
             results, replace(state, record_changes=submission.change_ids), submission.failure
@@ -198,20 +209,30 @@ class RecordSetSyncer:
             return RecordSetSyncResult(results, state, failure)
         return RecordSetSyncResult(results, state, failure or registry.failure, registry.needs_intervention)
 
+    def _find_rejections(
+        self, plans: Mapping[ObjectKey, ItemPlan], conflicts: ConflictIndex
+    ) -> dict[ObjectKey, BatchRejectedError]:
+        """Return the errors of the plans that are still in backoff."""
+        self._rejections.retain(key for key, plan in plans.items() if plan.changes)
+        return {
+            key: rejection
+            for key, plan in plans.items()
+            if (rejection := self._rejections.get_rejection(key, plan.changes, conflicts)) is not None
+        }
+
     def _build_queue(
-        self, plans: Mapping[ObjectKey, ItemPlan], results: Results, conflicts: ConflictIndex
+        self, plans: Mapping[ObjectKey, ItemPlan], results: Results, rejected: Mapping[ObjectKey, BatchRejectedError]
     ) -> ChangeQueue:
         changes: list[Change] = []
         for key, plan in plans.items():
             if not plan.changes:
                 continue
-            rejection = self._rejections.get_rejection(key, plan.changes, conflicts)
+            rejection = rejected.get(key)
             if rejection is None:
                 changes += plan.changes
                 results[key] = _build_result(NEXT_BATCH, plan.current_state)
             else:
                 results[key] = _build_result(condition_false(rejection.reason, rejection.message), plan.current_state)
-        self._rejections.retain(key for key, plan in plans.items() if plan.changes)
         return build_queue(changes)
 
     def _batch_results(
@@ -228,6 +249,8 @@ class RecordSetSyncer:
                 self._events.record_submitted(change.item, change.action.value, change_id)
                 if change.item in self._programmed_results:
                     DRIFT_REPAIRS.labels("route53").inc()
+            elif rejection is not None and plan.successor is not None:
+                results[change.item] = _build_result(replacement_blocked(plan.successor), plan.current_state)
             elif rejection is not None:
                 results[change.item] = _build_result(
                     condition_false(rejection.reason, rejection.message), plan.current_state
@@ -244,10 +267,11 @@ class RecordSetSyncer:
     def _emit_plan_events(
         self, plans: Mapping[ObjectKey, ItemPlan], record_states: Mapping[ObjectKey, RecordSetState]
     ) -> None:
+        owned = {plan.item.record_key for plan in plans.values() if plan.final_state is not None}
         for key, plan in plans.items():
             if plan.action is ItemAction.ADOPT:
                 self._events.record_adopted(key)
-            elif plan.retained:
+            elif plan.retained and plan.item.record_key not in owned:
                 self._events.record_retained(key)
 
     def _pending_result(

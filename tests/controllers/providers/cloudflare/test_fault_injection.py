@@ -167,12 +167,12 @@ class Run:
         env = self.env
         listing = await env.client.list(RECORD_SETS, namespace=TEAM)
         claims = [obj for obj in listing.items if "deletionTimestamp" not in obj["metadata"]]
-        if len(claims) < len(listing.items):
-            return False
+        blockers = [f"RecordSet {TEAM}/{obj['metadata']['name']} blocks" for obj in claims if self._has_conflict(obj)]
         expected: set[str] = set()
-        for obj in claims:
+        for obj in listing.items:
             ids = set((obj.get("status", {}).get("provider") or {}).get("data", {}).get("recordIDs", ()))
-            if not self._is_reconciled(obj, ids):
+            is_held = any(each in str(obj.get("status")) for each in blockers)
+            if not is_held and (obj not in claims or not self._is_reconciled(obj, ids)):
                 return False
             expected |= ids
         return {each["id"] for each in env.records()} == expected | self.foreign.keys()

@@ -142,3 +142,12 @@ def test_entry_drops_other_types_and_defaults_ttl() -> None:
     entry = single_item(item("www", ttl=None, txt={"values": ["x"]})).entry
     assert entry is not None
     assert entry.record.dump() == {"name": "www", "type": "A", "ttl": DEFAULT_TTL_S, "a": {"addresses": ["192.0.2.1"]}}
+
+
+@pytest.mark.parametrize("allowed", [True, False])
+def test_invalid_replacement_keeps_the_old_records_unless_it_is_disallowed(allowed: bool) -> None:
+    assert OLD is not None
+    new = {**item("www", "256.0.2.2", allowed=allowed), "recordSetName": "new"}
+    content = build_content([build_items(item("www", deletionRequested=True), new)], {WWW: OLD}, False)
+    assert content.entries == ({WWW: OLD} if allowed else {})
+    assert [each.name for each in content.blockers.values()] == (["new"] if allowed else [])

@@ -31,6 +31,7 @@ from controllers.providers.route53.zoneunit.plan import (
     NOT_OWNED,
     ItemAction,
     ItemPlan,
+    couple_replacements,
     plan_items,
 )
 from controllers.providers.route53.zoneunit.state import (
@@ -155,11 +156,21 @@ def test_record_set_replaced_by_routing_policy_is_not_modified() -> None:
     assert actions(plan_one(desired(), OWNED, checked)) == [ChangeAction.UPSERT], "an added health check is drift"
 
 
-def test_replacement_waits_for_deletion_of_same_name_and_type() -> None:
+def test_replacement_is_planned_with_deletion_of_same_name_and_type() -> None:
     old, new = desired(claim="old", deletionRequested=True), desired(claim="new")
     found = plan_items(ZONE, [new, old], {old.key: OWNED}, {KEY: (observed(),)})
     assert actions(found[old.key]) == [ChangeAction.DELETE]
-    assert found[new.key].condition == DUPLICATE
+    assert actions(found[new.key]) == [ChangeAction.CREATE]
+    assert plan_items(ZONE, [desired(claim="first"), new], {}, {})[new.key].condition == DUPLICATE
+
+
+def test_invalid_replacement_cancels_the_deletion_unless_it_is_disallowed() -> None:
+    old = desired(claim="old", deletionRequested=True)
+    for allowed, expected in ((True, []), (False, [ChangeAction.DELETE])):
+        plans = plan_items(
+            ZONE, [desired(claim="new", ttl=None, allowed=allowed), old], {old.key: OWNED}, {KEY: (observed(),)}
+        )
+        assert actions(couple_replacements(plans, ())[old.key]) == expected
 
 
 def test_validation_errors_start_with_field_path() -> None:

@@ -1,0 +1,64 @@
+"""Pairing of terminating ZoneUnit items with the items that take over their name.
+
+A Provider that sets `zoneUnit.atomicReplacement` receives both at once, and applies both or neither.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.zone_unit import UnitRecordSet
+from kube.objects import ObjectKey
+from zonemodel.records import RecordType
+
+
+@dataclass(frozen=True, slots=True)
+class Replacement:
+    """The terminating items at one name, and the items that cannot coexist with them."""
+
+    old: tuple[ObjectKey, ...]
+    new: tuple[ObjectKey, ...]
+
+    @property
+    def members(self) -> tuple[ObjectKey, ...]:
+        return *self.new, *self.old
+
+
+def involves_cname(first: RecordType, second: RecordType) -> bool:
+    return RecordType.CNAME in (first, second)
+
+
+def find_replacements(
+    items: Iterable[UnitRecordSet], conflicts: Callable[[RecordType, RecordType], bool] = involves_cname
+) -> list[Replacement]:
+    """Return at most one replacement per name. `conflicts` tells whether two different types exclude each other.
+
+    An item whose grant was revoked replaces nothing, so it cannot delay a deletion.
+    """
+    items = list(items)
+    terminating: dict[str, list[UnitRecordSet]] = {}
+    for item in items:
+        if item.deletion_requested:
+            terminating.setdefault(item.name, []).append(item)
+    by_name: dict[str, tuple[set[ObjectKey], set[ObjectKey]]] = {}
+    for item in items if terminating else ():
+        for old in terminating.get(item.name, ()):
+            if (
+                item.allowed
+                and not item.deletion_requested
+                and (old.type == item.type or conflicts(item.type, old.type))
+            ):
+                old_keys, new_keys = by_name.setdefault(item.name, (set(), set()))
+                old_keys.add(old.key)
+                new_keys.add(item.key)
+    return [Replacement(tuple(sorted(old)), tuple(sorted(new))) for old, new in by_name.values()]
+
+
+def replacement_blocked(blocker: ObjectKey) -> ConditionResult:
+    """Return the Programmed condition of the members of a replacement that wait for `blocker`."""
+    return condition_false(
+        Reason.PROVIDER_CHANGE_DEFERRED,
+        f"The existing records are kept because RecordSet {blocker} blocks their replacement. See its conditions.",
+    )

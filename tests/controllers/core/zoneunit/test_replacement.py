@@ -1,0 +1,51 @@
+"""Tests for writing a deletion and its replacement to the ZoneUnit together."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controllers.api.endpoint import OWNER_NAME_LABEL
+from controllers.api.record_set import RecordSet
+from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, compose
+from controllers.core.zoneunit.parts import assign_parts, build_item
+from tests.controllers.core.build import deleting, inputs, provider, record_set, units
+
+ATOMIC = provider(zoneUnit={"atomicReplacement": True})
+CNAME: dict[str, Any] = {"type": "CNAME", "cname": {"target": "example.net"}}
+AAAA: dict[str, Any] = {"type": "AAAA", "aaaa": {"addresses": ["2001:db8::1"]}}
+OLD, TERMINATING = record_set("old"), record_set("old", metadata=deleting())
+
+
+def step(previous: Composition | None, *claims: RecordSet) -> Composition:
+    return compose(inputs(*claims, provider=ATOMIC, units=units(previous) if previous else ()))
+
+
+def deletions(composition: Composition) -> dict[str, bool]:
+    assert composition.parts is not None
+    return {item.key.name: item.deletion_requested for item in composition.parts[0].record_sets}
+
+
+@pytest.mark.parametrize("new", [record_set("new"), record_set("new", **CNAME)])
+def test_deletion_and_successor_are_written_together_or_not_at_all(new: RecordSet) -> None:
+    composed = step(step(None, OLD), TERMINATING, new, record_set("third"))
+    assert deletions(composed) == {"old": True, "new": False}
+    assert deletions(apply_finalizer_failures(composed, {new.key: ""})) == {"old": False}
+    assert deletions(step(composed, OLD, new)) == deletions(composed), "a recreated RecordSet must not revive its item"
+
+
+def test_successor_joins_the_part_of_its_predecessor() -> None:
+    old, new = build_item(OLD).model_copy(update={"deletion_requested": True}), build_item(record_set("new"))
+    assert assign_parts([old, new], {old.key: 3}) == {0: [], 3: [new, old]}
+
+
+def test_generated_addresses_stay_until_their_cname_is_admitted() -> None:
+    generated = {"labels": {OWNER_NAME_LABEL: "shop"}}
+    old, new = record_set("old", metadata=deleting(**generated)), record_set("new", metadata=generated, **CNAME)
+    ipv6 = record_set("ipv6", **AAAA)
+    before = step(None, OLD, ipv6)
+    assert deletions(step(before, old, ipv6, new)) == {"old": False, "ipv6": False}
+    assert deletions(step(before, TERMINATING, ipv6, new)) == {"old": True, "ipv6": False}
+    after = step(before, old, record_set("ipv6", metadata=deleting(), **AAAA), new)
+    assert deletions(after) == {"old": True, "ipv6": True, "new": False}

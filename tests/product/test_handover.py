@@ -1,0 +1,60 @@
+"""Names keep resolving while they change owner or type."""
+
+from __future__ import annotations
+
+import asyncio
+from random import Random
+
+from controllers.api.group import RECORD_SETS
+from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
+from tests.effort import effort
+from tests.product.claim import claim
+from tests.product.harness import TIMEOUT_S, Harness
+
+NAMES = 8
+HANDOVERS = effort(16, full=200)
+
+
+async def resolve(harness: Harness, owner: str) -> set[str]:
+    reply = await asyncio.to_thread(harness.query, owner, "A")
+    return {rdata.to_text().rstrip(".") for rrset in reply.answer for rdata in rrset}
+
+
+async def replace_record_set(harness: Harness, owner: str, number: int, value: str) -> None:
+    await harness.apply(claim(owner, "A" if value[0].isdigit() else "CNAME", value).manifest(name=f"{owner}-{number}"))
+    await harness.delete_if_exists(RECORD_SETS, f"{owner}-{number - 1}")
+
+
+async def update_service(harness: Harness, owner: str, number: int, value: str) -> None:
+    if number == 0:
+        annotations = {HOSTNAMES_ANNOTATION: f"{owner}.{harness.domain}"}
+        metadata = {"namespace": harness.namespace, "name": owner, "annotations": annotations}
+        spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
+        await harness.client.create(
+            SERVICES, {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
+        )
+    ingress = [{"ip": value}, {"ip": "2001:db8::1"}] if value[0].isdigit() else [{"hostname": value}]
+    patch = {"status": {"loadBalancer": {"ingress": ingress}}}
+    await harness.client.patch_merge(SERVICES, patch, namespace=harness.namespace, name=owner, subresource="status")
+
+
+async def test_random_handovers_produce_no_negative_answer(harness: Harness) -> None:
+    await harness.set_up()
+
+    async def exercise(index: int) -> None:
+        owner, random = f"name{index}", Random(index)
+        change = update_service if index % 2 else replace_record_set
+        for number in range(HANDOVERS // NAMES + 1):
+            values = [f"192.0.2.{number + 1}", f"lb{number}.example.net"]
+            # A Service replaces its RecordSets only when the type changes.
+            value = values[number % 2] if change is update_service else random.choice(values)
+            write = tasks.create_task(change(harness, owner, number, value))
+            async with asyncio.timeout(TIMEOUT_S):
+                while (answer := await resolve(harness, owner)) != {value}:
+                    assert answer or number == 0, f"{owner} had no answer during change {number}"
+                    await asyncio.sleep(0.01)
+            await write
+
+    async with asyncio.TaskGroup() as tasks:
+        for index in range(NAMES):
+            tasks.create_task(exercise(index))
