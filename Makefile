@@ -110,6 +110,10 @@ test-pure: setup ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"
 	@DNS_API_PURE_PYTHON=1 $(PYTEST) tests/server $(PLANE_INDEPENDENT:%=--ignore=tests/server/%.py)
 
+.PHONY: test-gitops
+test-gitops: setup ## Check status with kstatus and the Argo CD health check (needs Go)
+	@$(BIN)/python -m pytest -q tests/controllers/core/check_gitops.py
+
 .PHONY: docs
 docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
 	@$(BIN)/python -m mkdocs build --strict

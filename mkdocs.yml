@@ -51,6 +51,7 @@ nav:
     - guides/withdrawals.md
     - guides/migrate-from-external-dns.md
   - Operate:
+    - guides/gitops.md
     - guides/monitoring.md
     - guides/backup-and-upgrade.md
     - guides/troubleshooting.md

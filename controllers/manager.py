@@ -43,7 +43,7 @@ from controllers.providers.shared.context import SharedInformers
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
-from kube.errors import KubeError, NotFound
+from kube.errors import KubeError, NotFound, ResourceNotServed
 from kube.informer import Informer
 from kube.leader_election import LeaderElector
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -84,6 +84,7 @@ class CachedReader:
 _log = structlog.get_logger(__name__)
 
 LEASE_NAME: Final = "dns-api-manager"
+READ_ERROR_POLL_S: Final = 2.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,6 +257,32 @@ class Manager:
                         tasks.create_task(controller.run())
                     for queue in conversions:
                         tasks.create_task(queue.run())
+                    tasks.create_task(self._report_read_errors(reconciler))
+
+    async def _report_read_errors(self, reconciler: CoreReconciler) -> None:
+        while True:
+            # An optional resource may never have been readable, or its CRD may have been uninstalled.
+            in_use = [
+                each
+                for each in self._optional_informers()
+                if each is not self._front_proxy
+                and each.synced.is_set()
+                and not isinstance(each.persistent_error, NotFound | ResourceNotServed)
+            ]
+            failing = ", ".join(
+                sorted(
+                    {
+                        f"{each.resource} (HTTP {error.code})"
+                        for each in (*self._informers(), *in_use)
+                        if (error := each.persistent_error) is not None
+                    }
+                )
+            )
+            message = (
+                f"The manager cannot read {failing} and may miss changes. Check its RBAC rules and the API server."
+            )
+            reconciler.set_read_error(message if failing else "")
+            await asyncio.sleep(READ_ERROR_POLL_S)
 
     def _optional_informers(self) -> Iterator[Informer[Any]]:
         """Yield informers that do not block startup, because their resources may be missing or forbidden."""

@@ -144,6 +144,8 @@ spec:
                     type: string
                     format: date-time
                     description: When the token becomes valid.
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Account
       type: string

@@ -257,6 +257,8 @@ spec:
                       type: string
                       description: Human-readable explanation of the status.
                       maxLength: 32768
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Provider
       type: string

@@ -201,6 +201,8 @@ spec:
                     type: object
                     description: Data reported by the provider. The Provider defines the schema.
                     x-kubernetes-preserve-unknown-fields: true
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Domain
       type: string

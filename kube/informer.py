@@ -148,6 +148,7 @@ EventHandler = Callable[[Change[T]], None]
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.2, cap_s=10.0)
 _DECODE_BATCH_SIZE: Final = 100
 _MIN_STABLE_WATCH_S: Final = 1.0
+PERSISTENT_AFTER_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,7 +220,18 @@ class Informer(Generic[T]):
         self._resume_from: str | None = None
         self._last_contact: float | None = None
         self._failure_key = ""
+        self._rejected_since: float | None = None
+        self._persistent_error: KubeError | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
+
+    @property
+    def resource(self) -> str:
+        return self._resource
+
+    @property
+    def persistent_error(self) -> KubeError | None:
+        """The latest error, if the API server has answered only with errors for PERSISTENT_AFTER_S."""
+        return self._persistent_error
 
     @property
     def undecodable(self) -> Mapping[ObjectKey, str]:
@@ -329,6 +341,12 @@ class Informer(Generic[T]):
 
     def _report_failure(self, error: KubeError, delay_s: float) -> None:
         self.attempted.set()
+        if error.code and not isinstance(error, Gone):
+            now = asyncio.get_running_loop().time()
+            if self._rejected_since is None:
+                self._rejected_since = now
+            if now - self._rejected_since >= PERSISTENT_AFTER_S:
+                self._persistent_error = error
         metrics.WATCH_FAILURES.labels(self._resource, type(error).__name__).inc()
         if self._on_status is not None:
             self._on_status(error)
@@ -467,6 +485,7 @@ class Informer(Generic[T]):
             self._log.exception("event handler failed", key=str(change.key))
 
     def _record_contact(self) -> None:
+        self._rejected_since = self._persistent_error = None
         self._last_contact = asyncio.get_running_loop().time()
         if self._on_status is not None:
             self._on_status(None)

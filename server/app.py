@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import AsyncExitStack
 from typing import Final
 
 import structlog
@@ -13,6 +14,7 @@ from server.monitoring import HealthServer
 from server.observe.counters import Counters
 from server.plane.factory import make_plane
 from server.protocol.wire import Reply, Transport
+from server.registration import registered
 from server.sources.files import ZoneFileSource
 from server.sources.hosted.cache import SnapshotCache
 from server.sources.hosted.watcher import HostedZoneWatcher
@@ -49,6 +51,7 @@ class NameServer:
         self.is_draining = False
         self._config = config
         self._started = False
+        self._registration = AsyncExitStack()
         self._http: HealthServer | None = None
         self.zone_files = ZoneFileSource(config.zone_files, self.catalog, self.transfers.secondary_apexes)
         self._watcher = self._make_watcher()
@@ -117,6 +120,11 @@ class NameServer:
             await self._close()
             raise
         self._started = True
+        config = self._config
+        if config.client is not None and config.advertise is not None:
+            await self._registration.enter_async_context(
+                registered(config.client, config.name, config.advertise, self.ports[0])
+            )
         log.info(
             "Name server started.",
             addresses=[str(address) for address in self.addresses],
@@ -141,6 +149,7 @@ class NameServer:
     async def _close(self) -> None:
         self.is_draining = True
         await self.listeners.stop()
+        await self._registration.aclose()
         if self._watch_task is not None:
             self._watch_task.cancel()
             await asyncio.wait([self._watch_task])

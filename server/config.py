@@ -90,6 +90,7 @@ class ServerConfig:
         listen: Addresses for UDP and TCP. Each gets `udp_sockets` UDP sockets.
         name: Name of this server's entry in HostedZone status.
         client: Open API client for watching HostedZone objects in `namespace` (None for all namespaces).
+        advertise: IP address to register in an EndpointSlice.
         cache_dir: Directory for the last valid snapshots.
         http: Addresses for the health and metrics endpoints.
         nsid: Value of the NSID option (RFC 5001).
@@ -101,6 +102,7 @@ class ServerConfig:
     name: str = "dns-api"
     client: Client | None = None
     namespace: str | None = None
+    advertise: str | None = None
     zone_files: tuple[ZoneFile, ...] = ()
     cache_dir: Path | None = None
     http: tuple[Address, ...] = ()

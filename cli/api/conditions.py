@@ -89,7 +89,7 @@ def is_current(obj: Manifest, condition: Mapping[str, Any]) -> bool:
 
 def observed_generation(obj: Manifest, condition: Mapping[str, Any]) -> int | None:
     """Return the condition's observedGeneration, falling back to `status.observedGeneration`."""
-    generation = condition.get("observedGeneration", (obj.get("status") or {}).get("observedGeneration"))
+    generation = condition.get("observedGeneration", (obj.get("status") or {}).get("observedGeneration") or None)
     return generation if isinstance(generation, int) else None
 
 
@@ -116,6 +116,8 @@ def explain_missing_condition(obj: Manifest, condition_type: str) -> str:
 def deletion_blockers(obj: Manifest) -> Iterator[str]:
     """Yield the conditions and finalizers that explain why a terminating object still exists."""
     for each in get_conditions(obj):
+        if each["type"] in ("Stalled", "Reconciling"):
+            continue  # These repeat another condition.
         positive = each["type"] in POSITIVE_CONDITIONS
         if each.get("message") and (each.get("status") == "True") is not positive:
             yield format_condition(obj, each)

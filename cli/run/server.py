@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -351,6 +352,12 @@ def server_command(
         Path | None, typer.Option(help="Kubeconfig of the cluster whose HostedZones to serve.")
     ] = None,
     name: Annotated[str | None, typer.Option(help="Server name in HostedZone status. Default: the host name.")] = None,
+    advertise: Annotated[
+        str | None,
+        typer.Option(
+            metavar="IP", help="Register with `dns-api up` at this address, so that Programmed waits for this server."
+        ),
+    ] = None,
     cache_dir: Annotated[Path | None, typer.Option(help="Directory for caching the last valid zone snapshots.")] = None,
     ready_fd: Annotated[
         int | None, typer.Option(metavar="FD", help="Write the listen addresses to this file descriptor after startup.")
@@ -367,6 +374,13 @@ def server_command(
     config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
     if kubeconfig is not None or not (config.zone_files or config.transfer.secondaries):
         config = replace(config, client=_connect(kubeconfig))
+    if advertise is not None:
+        if config.client is None:
+            raise typer.BadParameter("requires --kubeconfig", param_hint="--advertise")
+        try:
+            config = replace(config, advertise=str(ip_address(advertise)))
+        except ValueError:
+            raise typer.BadParameter(f"must be an IP address, got {advertise!r}", param_hint="--advertise") from None
     tune_gc()
     raise typer.Exit(run(config, ready_fd=ready_fd))
 

@@ -16,6 +16,10 @@ from kube.objects import ObjectMeta
 from zonemodel.model import Model
 
 MAX_MESSAGE_CHARS = 2048
+STALLED: Final = "Stalled"
+RECONCILING: Final = "Reconciling"
+HEALTH_TYPES: Final = (STALLED, RECONCILING)
+"""The condition types that kstatus reads. They summarize the other conditions and are present only while true."""
 
 
 class ConditionStatus(StrEnum):
@@ -101,11 +105,11 @@ def status_cache_key(meta: ObjectMeta, provider: ObjectMeta | None, *statuses: M
 
 
 def changed_conditions(old: Iterable[Condition], new: Iterable[Condition]) -> list[Condition]:
-    """Return the conditions of `new` whose status or reason differs from the one in `old`."""
+    """Return the conditions of `new` whose status or reason differs from `old`, except health conditions."""
     before = {condition.type: condition for condition in old}
     return [
         condition
-        for condition in new
+        for condition in without_health(new)
         if condition.type not in before
         or (before[condition.type].status, before[condition.type].reason) != (condition.status, condition.reason)
     ]
@@ -282,3 +286,56 @@ def condition_unknown(reason: Reason, message: str) -> ConditionResult:
 def _truncate_message(message: str) -> str:
     """Truncate a message so that its length cannot cause the status write to be rejected."""
     return message if len(message) <= MAX_MESSAGE_CHARS else f"{message[: MAX_MESSAGE_CHARS - 1]}…"
+
+
+_SELF_RESOLVING_REASONS: Final = frozenset(
+    {
+        R.PROVIDER_CHANGE_PENDING,
+        R.PROVIDER_CHANGE_DEFERRED,
+        R.PROVIDER_IDENTITY_NOT_READY,
+        R.PROVIDER_UNAVAILABLE,
+        R.RECONCILE_ERROR,
+        # The missing object may be part of the same apply.
+        "SecretNotFound",
+        "ZoneNotFound",
+    }
+)
+
+
+def is_health_condition(value: object) -> bool:
+    """Return whether a JSON value is Stalled=True or Reconciling=True, which may have any reason."""
+    return isinstance(value, Mapping) and value.get("type") in HEALTH_TYPES and value.get("status") == _T
+
+
+def without_health(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
+    return tuple(condition for condition in conditions if condition.type not in HEALTH_TYPES)
+
+
+def with_health(
+    conditions: Iterable[Condition],
+    generation: int | None,
+    before: Iterable[Condition],
+    dependencies: Iterable[Condition] = (),
+) -> tuple[Condition, ...]:
+    """Append Stalled or Reconciling, unless all conditions and `dependencies` are True at `generation`.
+
+    The result changes only when its inputs do, so it needs no status write of its own. `before` is the stored list.
+    """
+    primary = without_health(conditions)
+    unmet = [
+        each for each in (*primary, *dependencies) if each.status is not _T or each.observed_generation != generation
+    ]
+    if not unmet:
+        return primary
+    current = [each for each in unmet if each.observed_generation == generation]
+    failed = [each for each in current if each.status is _F and each.reason not in _SELF_RESOLVING_REASONS]
+    cause, kind = (failed or current or unmet)[0], STALLED if failed else RECONCILING
+    health = Condition(
+        type=kind,
+        status=_T,
+        observed_generation=generation,
+        last_transition_time=(find_condition(before, kind) or cause).last_transition_time,
+        reason=cause.reason if current else R.RECONCILING,
+        message=cause.message if current else f"{cause.type} describes an earlier generation.",
+    )
+    return *primary, health

@@ -218,6 +218,9 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     if kind.status is not None:
         properties["status"] = structural_schema(kind.status, strict=True)
         properties["status"]["description"] = f"Observed state of the {kind.ref.kind}. Written by controllers."
+        if "conditions" in kind.status.model_fields and kind.ref != ZONE_UNITS:
+            # kstatus treats an object without status as healthy, and one with an old generation as in progress.
+            properties["status"]["default"] = {"observedGeneration": 0}
     return {"type": "object", "description": kind.description, "required": ["spec"], "properties": properties}
 
 

@@ -270,6 +270,8 @@ spec:
                       type: string
                       description: Human-readable explanation of the status.
                       maxLength: 32768
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Hostnames
       type: integer

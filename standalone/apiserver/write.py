@@ -77,6 +77,13 @@ def _prepare_new_object(
         if not applied:
             update_managed_fields(api, target, None, obj, options.manager, now)
         validate_object(api, target, obj, None)
+        schema = api.registry.schema(target.resource)
+        if schema is not None and target.resource.custom and target.resource.has_status:
+            # Restore the default status, which kube-apiserver does when it reads the object back from storage.
+            defaults: JsonObject = {}
+            schema.default(defaults, None)
+            if "status" in defaults:
+                obj["status"] = defaults["status"]
     return target, warnings
 
 

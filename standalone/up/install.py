@@ -11,6 +11,7 @@ from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.objects import ResourceRef
+from server.registration import build_endpoint_slice
 from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from zonemodel.hosted_zone import GROUP as HOSTED
 
@@ -78,25 +79,7 @@ async def install(client: Client) -> None:
 
 async def publish_server_endpoint(client: Client, address: str, port: int) -> None:
     """Publish this process's name server as the ready endpoint of the server Service, as a cluster would."""
-    family = "IPv6" if ":" in address else "IPv4"
-    endpoint = {
-        "addresses": [address],
-        "conditions": {"ready": True},
-        "targetRef": {"kind": "Pod", "namespace": SYSTEM_NAMESPACE, "name": SERVER_NAME},
-    }
-    ports = [{"name": "dns", "port": port, "protocol": "UDP"}, {"name": "dns-tcp", "port": port, "protocol": "TCP"}]
-    slice_ = {
-        "apiVersion": ENDPOINT_SLICES.api_version,
-        "kind": ENDPOINT_SLICES.kind,
-        "metadata": {
-            "namespace": SYSTEM_NAMESPACE,
-            "name": SERVER_SERVICE,
-            "labels": {"kubernetes.io/service-name": SERVER_SERVICE},
-        },
-        "addressType": family,
-        "endpoints": [endpoint],
-        "ports": ports,
-    }
+    slice_ = build_endpoint_slice(SERVER_SERVICE, SERVER_NAME, address, port)
     await client.apply(ENDPOINT_SLICES, slice_, manager=FIELD_MANAGER, force=True)
 
 

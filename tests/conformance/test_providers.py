@@ -231,7 +231,7 @@ def test_class_of_another_controller_is_ignored(harness: Harness, case: Scenario
     zone_class["spec"]["controllerName"] = "other.example/controller"
     harness.apply(zone_class, case.zone)
     harness.wait_until_idle()
-    assert not case.get(zone_class).get("status")
+    assert case.get(zone_class)["status"] == {"observedGeneration": 0}
     assert not case.driver.has_zone(case.domain)
 
 

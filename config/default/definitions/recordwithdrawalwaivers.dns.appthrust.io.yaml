@@ -152,6 +152,8 @@ spec:
                       type: string
                       description: Human-readable explanation of the status.
                       maxLength: 32768
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Claim
       type: string

@@ -126,6 +126,8 @@ spec:
               accountID:
                 type: string
                 description: AWS account ID reported by STS after all roles are assumed.
+            default:
+              observedGeneration: 0
     additionalPrinterColumns:
     - name: Region
       type: string

@@ -13,13 +13,17 @@ from pydantic import ValidationError
 
 from controllers.api.condition import (
     MAX_MESSAGE_CHARS,
+    STALLED,
     Condition,
     ConditionStatus,
     ConditionType,
+    Reason,
     changed_conditions,
     find_condition,
     merge_conditions,
     summarize_condition,
+    with_health,
+    without_health,
 )
 from controllers.api.endpoint import (
     ADOPTION_ANNOTATION,
@@ -86,12 +90,34 @@ def build_status(
         for each in read_skipped_hostnames(endpoint)
         if each.hostname not in plans
     ]
+    conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, generation)], now)
     return EndpointRecordSetStatus(
         observed_generation=generation,
         hostname_count=len(endpoint.spec.hostnames),
         hostnames=tuple(found),
-        conditions=merge_conditions(endpoint.status.conditions, [_summary_condition(plans, generation)], now),
+        conditions=with_health(
+            conditions, generation, endpoint.status.conditions, _unprogrammed(plans, generation, now)
+        ),
     )
+
+
+def _unprogrammed(plans: Mapping[str, HostnamePlan], generation: int, now: str) -> Iterator[Condition]:
+    """Yield a condition for each desired RecordSet that is not Programmed yet."""
+    for each in (each for _, plan in sorted(plans.items()) for each in plan.desired if not each.programmed):
+        existing = each.existing
+        stalled = None
+        if existing is not None and each.up_to_date and existing.status.observed_generation == existing.meta.generation:
+            stalled = find_condition(existing.status.conditions, STALLED)
+        yield Condition(
+            type=ConditionType.PROGRAMMED,
+            status=ConditionStatus.FALSE,
+            observed_generation=generation,
+            last_transition_time=now,
+            reason=stalled.reason if stalled else Reason.PROVIDER_CHANGE_PENDING,
+            message=f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
+            if stalled
+            else "Waiting for the RecordSets to be Programmed.",
+        )
 
 
 def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
@@ -151,7 +177,7 @@ def _desired_record_set_status(desired: GeneratedRecordSet, inputs: EndpointInpu
         name=desired.spec.name,
         type=desired.spec.type,
         fragment=desired.fragment,
-        conditions=existing.status.conditions if existing is not None else (),
+        conditions=without_health(existing.status.conditions) if existing is not None else (),
     )
 
 
@@ -161,7 +187,7 @@ def _retained_record_set_status(index: int, existing: RecordSet) -> HostnameReco
         name=existing.spec.name,
         type=existing.spec.type,
         fragment=index,
-        conditions=existing.status.conditions,
+        conditions=without_health(existing.status.conditions),
     )
 
 

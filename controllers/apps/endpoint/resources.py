@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from ipaddress import ip_address
 from typing import Any, Final
 
-from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus
+from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
 from controllers.api.crd import AGE, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
 from controllers.api.endpoint import (
     CONVERSION_PLURAL,
@@ -103,7 +103,8 @@ def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldE
     for parent in parents:
         conditions = list(parent.child("conditions").items())
         for condition in conditions:
-            errors += _validate_condition(condition, generation)
+            if parent is not status or not is_health_condition(condition.value):
+                errors += _validate_condition(condition, generation)
         errors += validate_unique(conditions, lambda item: item.child("type").text, "condition type")
     return errors
 

@@ -164,7 +164,11 @@ class GatewayController:
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         """Yield the owning Gateway, ignoring status-only updates."""
         old, new = change.old, change.new
-        if old is not None and new is not None and old.meta.generation == new.meta.generation:
+        if (
+            old is not None
+            and new is not None
+            and (old.meta.uid, old.meta.generation) == (new.meta.uid, new.meta.generation)
+        ):
             same = old.meta.labels == new.meta.labels and old.meta.annotations == new.meta.annotations
             if same and old.deleting == new.deleting:
                 return

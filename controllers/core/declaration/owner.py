@@ -134,6 +134,22 @@ def _succeeds(item: UnitRecordSet, other: UnitRecordSet) -> bool:
     return other.deletion_requested and (other.name, other.type) == (item.name, item.type)
 
 
+def find_hidden(items: Collection[UnitRecordSet], domain: str) -> dict[ObjectKey, UnitRecordSet]:
+    """Map each record set that a zone cut hides to the topmost such cut. Glue, and NS and DS at the cut, are visible."""
+    cuts = {item.name: item for item in items if item.type is RecordType.NS and item.name != APEX}
+    if not cuts:
+        return {}
+    visible = (cut for name, cut in cuts.items() if cuts.keys().isdisjoint(ancestors(name)))
+    servers = {server for cut in visible if cut.ns is not None for server in cut.ns.name_servers}
+    hidden = {}
+    for item in items:
+        own_name = () if item.type in (RecordType.NS, RecordType.DS) else (item.name,)
+        above = [cuts[name] for name in (*own_name, *ancestors(item.name)) if name in cuts]
+        if above and not (item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{domain}" in servers):
+            hidden[item.key] = above[-1]
+    return hidden
+
+
 CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"
 _COEXISTENCE: Final = "forbid-cname-coexistence"
 

@@ -15,6 +15,7 @@ from controllers.api.condition import (
     changed_conditions,
     merge_conditions,
     summarize_condition,
+    with_health,
 )
 from controllers.api.record_withdrawal import (
     RECORD_WITHDRAWAL_WAIVERS,
@@ -96,5 +97,9 @@ def build_status(
     )
     return RecordWithdrawalWaiverStatus(
         observed_generation=waiver.meta.generation,
-        conditions=merge_conditions(waiver.status.conditions, [accepted], now),
+        conditions=with_health(
+            merge_conditions(waiver.status.conditions, [accepted], now),
+            waiver.meta.generation,
+            waiver.status.conditions,
+        ),
     )

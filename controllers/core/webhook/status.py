@@ -9,7 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS, ConditionStatus
+from controllers.api.condition import (
+    RECORD_SET_REASONS,
+    ZONE_CLASS_REASONS,
+    ZONE_REASONS,
+    ConditionStatus,
+    is_health_condition,
+)
 from controllers.api.record_withdrawal import WAIVER_REASONS, WITHDRAWAL_REASONS
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
@@ -48,7 +54,9 @@ def validate_conditions(
         return
     items = list(conditions.items())
     for item in items:
-        yield from _validate_condition(item, reasons, declares_reason)
+        # Results nested in a ZoneUnit have no health conditions.
+        if not (conditions.path == "status.conditions" and is_health_condition(item.value)):
+            yield from _validate_condition(item, reasons, declares_reason)
         generation = item.child("observedGeneration")
         if generation.present:
             yield from require_integer(generation, 0, max_generation)

@@ -35,6 +35,7 @@ from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.declaration.authority import consent_inputs, overlap_keys
+from controllers.core.declaration.owner import find_hidden
 from controllers.core.declaration.zone_rule import deletion_blocked_reason, validate_references
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionClient
@@ -162,6 +163,7 @@ class CoreReconciler:
         self.controller = Controller("core", self.reconcile, workers=4, max_cooldown_s=MAX_COOLDOWN_S)
         self.conversions = ConversionQueue(converter or ConversionClient(), self.controller.enqueue)
         self._blocked_zones = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
+        self._read_error = ""
         self._watches = Watches()
         self._register_watches()
 
@@ -169,6 +171,13 @@ class CoreReconciler:
         """Remove the informer event handlers and this reconciler's metrics."""
         self._watches.close()
         self._blocked_zones.close()
+
+    def set_read_error(self, message: str) -> None:
+        """Report on every Zone that the caches are stale. An empty message clears the error."""
+        if message != self._read_error:
+            self._read_error = message
+            for key, _ in self._informers.zones.items():  # noqa: PERF102 - not a dict
+                self.controller.enqueue(key)
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Reconcile one zone's ZoneUnits, finalizers and statuses."""
@@ -279,22 +288,27 @@ class CoreReconciler:
                 guard_result=guard_result,
                 withdrawals=withdrawals,
                 blocked_reason=deletion_blocked_reason(inputs) if deleting else "",
+                read_error=self._read_error,
             )
             if projected.status != inputs.zone.status:
                 yield ZONES, inputs.zone, projected
         for withdrawal, projected in changed_withdrawals(inputs, composition.inventory, now):
             yield RECORD_WITHDRAWALS, withdrawal, projected
+        hidden = find_hidden(current.items.values(), inputs.zone.spec.domain_name) if inputs.zone is not None else {}
         for claim in inputs.record_sets:
             acceptance = composition.record_results.get(claim.key)
             if acceptance is None:
                 continue
             item = current.items.get(claim.key)
             result = current.results.get(claim.key) if claim.key not in composition.fenced else None
-            cache_key = (claim, acceptance, item, result)
+            hidden_by = hidden.get(claim.key)
+            cache_key = (claim, acceptance, item, result, hidden_by)
             if cache.is_up_to_date(claim.key, cache_key):
                 continue
             blocked = claim.key in composition.blocked
-            projected = project_record_set(claim, inputs.key, acceptance, item, result, now, blocked=blocked)
+            projected = project_record_set(
+                claim, inputs.key, acceptance, item, result, now, blocked=blocked, hidden_by=hidden_by
+            )
             if projected.status != claim.status:
                 yield RECORD_SETS, claim, projected
             else:
@@ -373,7 +387,9 @@ class CoreReconciler:
         """Yield the Zone of the withdrawal that a waiver references. Status-only changes are ignored."""
         withdrawal_informers = self._informers.withdrawals
         if withdrawal_informers is None or (
-            change.old and change.new and change.old.meta.generation == change.new.meta.generation
+            change.old
+            and change.new
+            and (change.old.meta.uid, change.old.meta.generation) == (change.new.meta.uid, change.new.meta.generation)
         ):
             return
         claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in _old_and_new(change)]

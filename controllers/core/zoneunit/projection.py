@@ -19,6 +19,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
     merge_conditions,
+    with_health,
 )
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet, RecordSetStatus, RecordSetZoneStatus
@@ -51,10 +52,12 @@ def project_record_set(
     now: str,
     *,
     blocked: bool = False,
+    hidden_by: UnitRecordSet | None = None,
 ) -> ProjectedStatus:
     """Return a RecordSet's desired status, given its stored ZoneUnit `item` and the provider's `result`.
 
     While the change guard has `blocked` an update, Programmed keeps describing the stored generation.
+    `hidden_by` is the delegation that hides the records, if any.
     """
     generation = claim.meta.generation
     current = item is not None and result is not None and result.observed_generation == item.observed_generation
@@ -75,6 +78,12 @@ def project_record_set(
         programmed = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
         if previous := find_condition(reported, ConditionType.PROGRAMMED):
             programmed = previous.model_copy(update={"observed_generation": item.observed_generation})
+    if hidden_by is not None and programmed is not None and programmed.status is ConditionStatus.TRUE:
+        warning = (
+            f"The records are published but hidden: RecordSet {hidden_by.key} delegates {hidden_by.name}, "
+            "so queries get a referral. Create the records in the child zone."
+        )
+        programmed = programmed.model_copy(update={"message": warning})
     desired = [condition for condition in (accepted, programmed) if condition is not None]
     before = (
         claim.status.conditions
@@ -86,7 +95,7 @@ def project_record_set(
         observed_generation=generation,
         zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
         provider=data if item is not None else None,
-        conditions=merge_conditions(before, desired, now),
+        conditions=with_health(merge_conditions(before, desired, now), generation, before),
     )
     removes_condition = len(before) < len(claim.status.conditions)
     return ProjectedStatus(status, provisional=_is_provisional(desired) and not removes_condition)
@@ -102,11 +111,13 @@ def project_zone(
     guard_result: ConditionResult | None = None,
     withdrawals: Iterable[ObjectKey] = (),
     blocked_reason: str = "",
+    read_error: str = "",
 ) -> ProjectedStatus:
     """Return a Zone's desired status.
 
     For a terminating Zone, `remaining` RecordSets, `withdrawals` and `blocked_reason` explain what deletion is
-    waiting for. `guard_result` is set while the change guard blocks a change.
+    waiting for. `guard_result` is set while the change guard blocks a change. A `read_error` means that the
+    inputs may be stale, so the Zone is not reported as Programmed.
     """
     generation = zone.meta.generation
     unit = units[0] if units else None
@@ -125,11 +136,17 @@ def project_zone(
             if acceptance is None or acceptance.accepted
             else _stale_generation_result("Zone", composed, generation)
         )
-        desired.append(_project_condition(results, ConditionType.PROGRAMMED, generation, default))
+        programmed = _project_condition(results, ConditionType.PROGRAMMED, generation, default)
+        if read_error:
+            stale = condition_unknown(Reason.RECONCILE_ERROR, read_error)
+            programmed = _build_condition(ConditionType.PROGRAMMED, stale, generation)
+        desired.append(programmed)
     zone_status = unit.status.zone if unit is not None and results else None
     status = ZoneStatus(
         observed_generation=generation,
-        conditions=merge_conditions(zone.status.conditions, desired, now),
+        conditions=with_health(
+            merge_conditions(zone.status.conditions, desired, now), generation, zone.status.conditions
+        ),
         name_servers=zone_status.name_servers if zone_status is not None else zone.status.name_servers,
         provider=_public_data(zone_status.provider) if zone_status is not None else zone.status.provider,
     )
@@ -150,7 +167,9 @@ def strip_provider_status(
         for condition in status.conditions
         if condition.type in list(ConditionType)
     )
-    return status.model_copy(update={"conditions": conditions, "provider": None})
+    return status.model_copy(
+        update={"conditions": with_health(conditions, status.observed_generation, before), "provider": None}
+    )
 
 
 def _known_reasons(condition: Condition, reasons: Reasons) -> Collection[Reason]:

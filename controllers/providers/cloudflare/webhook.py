@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
+from controllers.api.condition import is_health_condition
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import require_object_name
 from controllers.providers.cloudflare.identity.resource import IDENTITY_CONDITIONS, IDENTITY_KIND
@@ -37,7 +38,8 @@ def validate_status(new: Manifest, old: Manifest | None) -> list[FieldError]:
     observed = root.at("status.observedGeneration")
     errors = list(require_integer(observed, 0, generation)) if observed.present else []
     for item in root.at("status.conditions").items():
-        errors += _validate_condition(item)
+        if not is_health_condition(item.value):
+            errors += _validate_condition(item)
     return errors
 
 

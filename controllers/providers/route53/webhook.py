@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from pydantic import ValidationError
 
-from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus
+from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.providers.route53.identity.resource import (
     IDENTITY_KIND,
@@ -133,7 +133,8 @@ def validate_status(new: Mapping[str, Any], old: Mapping[str, Any] | None) -> li
         errors.append(account.error("an AWS account ID of 12 digits"))
     conditions = list(status.child("conditions").items())
     for condition in conditions:
-        errors += _validate_condition(condition, generation)
+        if not is_health_condition(condition.value):
+            errors += _validate_condition(condition, generation)
     errors += validate_unique(conditions, lambda item: item.child("type").text, "condition type")
     return errors
 

@@ -21,6 +21,7 @@ from controllers.api.condition import (
     merge_conditions,
     status_cache_key,
     summarize_condition,
+    with_health,
 )
 from controllers.api.group import PROVIDER_FINALIZER, ZONE_UNITS
 from controllers.api.meta import ApiObject
@@ -70,6 +71,8 @@ def replace_status(
     ref: ResourceRef, obj: ApiObject[Any, Any], status: ZoneClassStatus | IdentityStatus, recorder: EventRecorder
 ) -> PatchSequence:
     """Yield a patch if the status of a ZoneClass or identity differs, then record an event per changed condition."""
+    conditions = with_health(status.conditions, obj.meta.generation, obj.status.conditions)
+    status = status.model_copy(update={"conditions": conditions})
     if status == obj.status:
         return
     try:

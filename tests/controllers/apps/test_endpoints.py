@@ -120,6 +120,8 @@ async def test_hostname_reports_zone_not_found_until_zone_exists(harness: Harnes
     assert "1 of 2 hostnames" in summary["message"]
     await harness.zone("later", "elsewhere.test")
     await harness.until_reason("one", "app.elsewhere.test", "True/Resolved")
+    _, health = (await harness.get(ENDPOINT_RECORD_SETS, "one"))["status"]["conditions"]
+    assert (health["type"], health["reason"]) == ("Reconciling", "ProviderChangePending")
 
 
 async def test_endpoint_in_other_namespace_requires_grant(harness: Harness) -> None:

@@ -109,7 +109,7 @@ def _conditions(obj: Object) -> dict[str, Status]:
     return {
         each["type"]: (each["status"], each["reason"])
         for each in obj.get("status", {}).get("conditions", ())
-        if each["observedGeneration"] == generation
+        if each["observedGeneration"] == generation and each["type"] not in ("Stalled", "Reconciling")
     }
 
 

@@ -329,7 +329,7 @@ def reconcile_key(view: CloudflareView) -> Hashable:
     main, zone_class, identity = view.main, view.zone_class, view.identity
     request = main.meta.annotations.get(RECONCILE_REQUEST) if main is not None else None
     class_version = (zone_class.meta.uid, zone_class.meta.generation) if zone_class is not None else None
-    provider = view.provider.meta.generation if view.provider is not None else None
+    provider = (view.provider.meta.uid, view.provider.meta.generation) if view.provider is not None else None
     identity_version = None
     if identity is not None:
         conditions = tuple((each.type, each.status, each.observed_generation) for each in identity.status.conditions)

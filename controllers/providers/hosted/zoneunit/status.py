@@ -31,7 +31,7 @@ ZONE_PROGRAMMED: Final = ConditionResult(
     ConditionStatus.TRUE, Reason.PROGRAMMED, "Every live name server serves the zone."
 )
 PENDING: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "Waiting for the live name servers to serve the change."
+    Reason.PROVIDER_CHANGE_PENDING, "Waiting for name servers. The Zone's conditions say which."
 )
 UNAVAILABLE: Final = condition_false(Reason.PROVIDER_UNAVAILABLE, "No name server is live.")
 

@@ -608,11 +608,15 @@ def setup_zone_unit_controller(
 
 
 def _zones_for_identity(keys: KeyMapper, change: Change[Route53Identity]) -> Iterator[ObjectKey]:
-    """Yield the Zones that use an identity, unless its spec, acceptance and readiness are unchanged."""
+    """Yield the Zones that use an identity, unless its UID, spec, acceptance and readiness are unchanged."""
 
     def state(identity: Route53Identity) -> tuple[object, ...]:
         conditions = (current_condition(identity, kind) for kind in (ConditionType.ACCEPTED, READY))
-        return identity.meta.generation, *(each.status if each is not None else None for each in conditions)
+        return (
+            identity.meta.uid,
+            identity.meta.generation,
+            *(each.status if each is not None else None for each in conditions),
+        )
 
     if change.old is None or change.new is None or state(change.old) != state(change.new):
         yield from keys.zones_using_identity(change.key)

@@ -267,7 +267,10 @@ def test_status_names_third_party_finalizers_that_block_deletion() -> None:
     assert acceptance.message == "Cleanup is complete; deletion is blocked by finalizers: example.com/backup."
     projected = project_record_set(claim, ObjectKey("team", "example"), acceptance, None, None, NOW)
     assert not projected.provisional
-    assert [(each.type, each.status) for each in projected.status.conditions] == [("Accepted", "Unknown")]
+    assert [(each.type, each.status) for each in projected.status.conditions] == [
+        ("Accepted", "Unknown"),
+        ("Reconciling", "True"),
+    ]
     with_finalizer = record_set("www", metadata=deleting(finalizers=[CORE_FINALIZER, *others["finalizers"]]))
     assert with_finalizer.key not in compose(inputs(with_finalizer)).record_results, (
         "the core finalizer is still present"
@@ -293,4 +296,4 @@ def test_status_names_third_party_finalizers_that_block_deletion() -> None:
     for stored, reason in ((in_progress, Reason.PROVIDER_UNAVAILABLE), (unit, Reason.PROVIDER_CHANGE_PENDING)):
         reported = replace(stored, status=stored.status.model_copy(update={"zone": failed}))
         after = project_zone(zone(deleting()), None, [reported], (), NOW, blocked_reason=kept).status
-        assert [each.reason for each in after.conditions] == [reason]
+        assert [each.reason for each in after.conditions] == [reason, reason]

@@ -49,7 +49,7 @@ async def test_status_patch_replaces_status_and_rejects_a_recreated_object(tmp_p
         with pytest.raises(Conflict):
             await send_patch(client, status_patch(RECORD_WITHDRAWALS, seen.meta, GOOD))
         again = await client.get(RECORD_WITHDRAWALS, namespace="default", name="old")
-        assert "status" not in again
+        assert again["status"] == {"observedGeneration": 0}
         await client.delete(RECORD_WITHDRAWALS, namespace="default", name="old")
         with pytest.raises(NotFound):
             await send_patch(client, status_patch(RECORD_WITHDRAWALS, seen.meta, GOOD))

@@ -51,7 +51,7 @@ def test_matching_waiver_is_accepted() -> None:
 )
 def test_mismatched_waiver_reports_the_field(difference: dict[str, Any], field: str) -> None:
     claim = withdrawal()
-    (accepted,) = build_status(waiver(claim, **difference), claim, build.NOW).conditions
+    accepted, _ = build_status(waiver(claim, **difference), claim, build.NOW).conditions
     assert (accepted.status, accepted.reason) == ("False", "InvalidWaiver")
     assert accepted.message.startswith(field)
 
@@ -73,7 +73,7 @@ def test_waiver_with_non_canonical_address_does_not_match() -> None:
 
 def test_waiver_reports_a_missing_withdrawal() -> None:
     claim = withdrawal()
-    (accepted,) = build_status(waiver(claim), None, build.NOW).conditions
+    accepted, _ = build_status(waiver(claim), None, build.NOW).conditions
     assert (accepted.status, accepted.reason) == ("False", "InvalidWaiver")
     assert accepted.message == "RecordWithdrawal team/old-ip does not exist."
 
@@ -100,7 +100,7 @@ async def test_waiver_status_tracks_its_withdrawal_without_redundant_writes(tmp_
         running = [tasks.create_task(each) for each in work]
 
         def reported() -> list[str]:
-            return [each.message for _, found in informers.waivers.items() for each in found.status.conditions]
+            return [each.message for _, found in informers.waivers.items() for each in found.status.conditions[:1]]
 
         made = await client.create(RECORD_WITHDRAWALS, claim)
         release = waiver(parse_record_withdrawal(made)).spec.dump()

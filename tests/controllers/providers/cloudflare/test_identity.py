@@ -249,3 +249,15 @@ def condition(kind: str, status: str, reason: str) -> dict[str, object]:
 
 async def _is(value: bool) -> bool:
     return value
+
+
+async def test_recreated_identity_is_checked_again(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kube.informer.Indexer.remove", lambda *_: None)  # The controller misses the deletion.
+    monkeypatch.setattr("controllers.providers.shared.credential_schedule.CredentialSchedule.is_due", lambda *_: False)
+    await env.apply(secret())
+    await env.apply(identity())
+    await until_ready(env)
+    env.cloudflare.state.tokens[TOKEN].expires_on = "2000-01-01T00:00:00Z"
+    await env.delete(CLOUDFLARE_IDENTITIES, IDENTITY)
+    await env.apply(identity())
+    await until_ready(env, "AccessTokenInactive")

@@ -111,7 +111,7 @@ async def test_other_controllers_class_and_zones_are_ignored(env: Harness) -> No
     unit = await env.client.get(ZONE_UNITS, namespace=TEAM, name="zone")
     found = await env.client.get(env.class_ref, namespace=TEAM, name="hosted")
     assert not unit.get("status")
-    assert not found.get("status")
+    assert found["status"] == {"observedGeneration": 0}
     assert unit["metadata"]["finalizers"] == [CORE_FINALIZER]
     assert await env.hosted("zone") is None
 

@@ -258,3 +258,12 @@ def test_invalid_identity_status_is_rejected() -> None:
     assert errors(conditions=[{**ready, "type": "Programmed"}]) == ["status.conditions[0].type"]
     assert errors(conditions=[ready, ready]) == ["status.conditions[1]"]
     assert [each.field for each in validate_spec({"spec": {"region": 1}}, None)] == ["spec.region"]
+
+
+async def test_recreated_identity_is_checked_again(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kube.informer.Indexer.remove", lambda *_: None)  # The controller misses the deletion.
+    await env.apply(identity())
+    await ready(env, "True", "Ready")
+    await env.delete(ROUTE53_IDENTITIES, "identity")
+    await env.apply(identity(accountID=OTHER_ACCOUNT))
+    await env.wait_for_condition(ROUTE53_IDENTITIES, "identity", "Stalled", "True", "AccountMismatch")

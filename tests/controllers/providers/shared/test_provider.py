@@ -80,7 +80,7 @@ async def test_other_controllers_zone_class_is_ignored(env: Harness) -> None:
     await env.create(ZONE_CLASSES, "foreign", {**spec, "controllerName": "other.example/controller"})
     await env.record_set("b")
     await env.wait_for_reason(RECORD_SETS, "b", "Programmed")
-    assert "status" not in await env.get(ZONE_CLASSES, "foreign")
+    assert (await env.get(ZONE_CLASSES, "foreign"))["status"] == {"observedGeneration": 0}
 
 
 async def test_provider_kind_is_validated_at_admission(env: Harness) -> None:

@@ -1,0 +1,32 @@
+"""Tests for Stalled and Reconciling. `make test-gitops` also runs the cases through kstatus and the Argo CD check."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controllers.api.condition import Condition, changed_conditions, with_health
+from tests.controllers.core.build import condition
+
+ACCEPTED = condition("Accepted", "True", "Accepted")
+CASES: list[tuple[list[dict[str, Any]], str]] = [
+    ([ACCEPTED, condition("Programmed", "True", "Programmed")], ""),
+    ([condition("Accepted", "False", "RecordSetConflict")], "Stalled/RecordSetConflict"),
+    ([condition("Accepted", "Unknown", "ZoneNotResolved")], "Reconciling/ZoneNotResolved"),
+    ([ACCEPTED, condition("Programmed", "False", "ProviderConflict")], "Stalled/ProviderConflict"),
+    ([ACCEPTED, condition("Programmed", "False", "ProviderChangePending")], "Reconciling/ProviderChangePending"),
+    ([ACCEPTED, condition("Programmed", "True", "Programmed", generation=0)], "Reconciling/Reconciling"),
+    ([ACCEPTED, condition("Programmed", "False", "ProviderConflict", generation=0)], "Reconciling/Reconciling"),
+    ([ACCEPTED, condition("Ready", "False", "AccountMismatch")], "Stalled/AccountMismatch"),
+    ([ACCEPTED, condition("Ready", "False", "SecretNotFound")], "Reconciling/SecretNotFound"),
+]
+
+
+@pytest.mark.parametrize(("given", "expected"), CASES)
+def test_health_is_derived_stable_and_records_no_event(given: list[dict[str, Any]], expected: str) -> None:
+    before = [Condition.model_validate(each) for each in (*given, condition("Stalled", "True", "Outdated"))]
+    after = with_health(before, 1, before)
+    assert " ".join(f"{each.type}/{each.reason}" for each in after[len(given) :]) == expected
+    assert with_health(after, 1, after) == after
+    assert changed_conditions(before, after) == []

@@ -1,0 +1,62 @@
+"""Status reports conflicts, hidden records and lagging name servers."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from cli.verify import list_ready_servers
+from controllers.api.group import RECORD_SETS, ZONES
+from kube.config import connect
+from server.registration import NAMESPACE, registered
+from tests.product.claim import ZONE, claim
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness, is_programmed
+from tests.product.product import Product
+from tests.product.server_process import run_server
+
+
+async def test_record_set_is_not_healthy_until_programmed(harness: Harness) -> None:
+    www = claim("www", "A", "192.0.2.1")
+    await harness.set_up(www)
+    rival = await harness.apply(claim("www", "CNAME", "example.net").manifest())
+    assert rival["status"] == {"observedGeneration": 0}
+    name = rival["metadata"]["name"]
+    await harness.until_condition(RECORD_SETS, name, "Stalled", "True", "RecordSetConflict")
+    await harness.delete(RECORD_SETS, www.name)
+    rival = await harness.until_programmed(RECORD_SETS, name)
+    assert [each["type"] for each in rival["status"]["conditions"]] == ["Accepted", "Programmed"]
+
+
+async def test_records_below_a_delegation_are_reported_as_hidden(harness: Harness) -> None:
+    cut = claim("sub", "NS", f"ns.sub.{harness.domain}")
+    hidden = [claim("deep.sub", "NS", "ns.example.org"), claim("h.sub", "A", "192.0.2.1")]
+    visible = [claim("ns.sub", "A", "192.0.2.2"), claim("xsub", "A", "192.0.2.3"), cut]
+    await harness.set_up(*hidden, *visible)
+    for each in hidden:
+        await harness.until_exists(RECORD_SETS, each.name, lambda obj: "delegates sub," in str(obj["status"]))
+    for each in visible:
+        assert "delegates" not in str(await harness.find(RECORD_SETS, each.name))
+    await harness.delete(RECORD_SETS, cut.name)
+    for each in hidden:
+        await harness.until_exists(RECORD_SETS, each.name, lambda obj: "delegates" not in str(obj["status"]))
+
+
+@pytest.mark.slow
+async def test_programmed_waits_for_an_advertised_server(own_product: Product, tmp_path: Path) -> None:
+    options = ["--kubeconfig", str(own_product.kubeconfig), "--name", "second", "--advertise", "127.0.0.1"]
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        with run_server(tmp_path, *options):
+            async with asyncio.timeout(30):
+                while len(await list_ready_servers(client, NAMESPACE)) < 2:  # noqa: ASYNC110 - polls the API
+                    await asyncio.sleep(0.05)
+            await harness.set_up()
+        www = claim("www", "A", "192.0.2.1")
+        await harness.apply(www.manifest())
+        await harness.until_exists(ZONES, ZONE, lambda obj: "name server second." in str(obj["status"]))
+        async with registered(client, "second", "127.0.0.1", 53):
+            assert not is_programmed(await harness.until_exists(RECORD_SETS, www.name, bool))
+        await harness.until_programmed(RECORD_SETS, www.name)
