@@ -11,7 +11,7 @@ from enum import Enum, auto
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult
-from controllers.api.replacement import find_replacements
+from controllers.api.replacement import find_replacements, involves_cname
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.shared.reporter import Debouncer
@@ -130,10 +130,15 @@ def build_content(
     if replacements := find_replacements(item.source for items in parts for item in items):
         by_key = {item.key: item for items in parts for item in items}
         for replacement in replacements:
-            if all(_is_blocked(by_key[key], hosts) for key in replacement.new):
-                for key in replacement.old:
-                    if (entry := base.get(by_key[key].record_key)) is not None:
-                        entries[entry.key], blockers[key] = entry, replacement.new[0]
+            new = [by_key[key] for key in replacement.new]
+            for key in replacement.old:
+                old = by_key[key].record_key
+                successors = [
+                    each for each in new if each.record_key == old or involves_cname(old.type, each.source.type)
+                ]
+                blocked = [each for each in successors if _is_blocked(each, hosts)]
+                if blocked and old in base and all(each in blocked or each.entry is None for each in successors):
+                    entries[old], blockers[key] = base[old], blocked[0].key
     if vacated := {item.record_key for items in parts for item in items if item.source.deletion_requested}:
         # A successor that may not be published must not inherit its predecessor's records.
         vacated -= {

@@ -151,3 +151,16 @@ def test_invalid_replacement_keeps_the_old_records_unless_it_is_disallowed(allow
     content = build_content([build_items(item("www", deletionRequested=True), new)], {WWW: OLD}, False)
     assert content.entries == ({WWW: OLD} if allowed else {})
     assert [each.name for each in content.blockers.values()] == (["new"] if allowed else [])
+
+
+def test_invalid_replacement_keeps_the_old_records_while_another_type_is_replaced() -> None:
+    assert OLD is not None
+    ipv6 = {**item("www"), "type": "AAAA", "a": None, "aaaa": {"addresses": ["2001:db8::1"]}}
+    items = build_items(
+        item("www", deletionRequested=True),
+        {**item("www", "256.0.2.2"), "recordSetName": "new"},
+        {**ipv6, "recordSetName": "old-ipv6", "deletionRequested": True},
+        {**ipv6, "recordSetName": "new-ipv6"},
+    )
+    entries = build_content([items], {WWW: OLD}, False).entries
+    assert (entries.get(WWW), len(entries)) == (OLD, 2)
