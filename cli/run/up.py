@@ -46,13 +46,18 @@ def up_command(
             "--filename",
             "-f",
             metavar="FILE|DIR",
-            help="Manifests to apply at startup and whenever they change. Repeatable.",
+            help="Manifests to apply at startup and whenever they change, including subdirectories. Repeatable.",
         ),
     ] = None,
+    prune: Annotated[
+        bool, typer.Option("--prune", help="Delete objects whose manifests were removed from the -f paths.")
+    ] = False,
     data_dir: Annotated[Path, typer.Option(metavar="DIR", help="Directory for persistent state.")] = Path(".dns-api"),
     dns: Annotated[
-        str | None,
-        typer.Option(help="DNS listen address, like --listen. Default: 127.0.0.1:5353.", metavar="[HOST]:PORT"),
+        list[str] | None,
+        typer.Option(
+            help="DNS listen address, like --listen. Repeatable. Default: 127.0.0.1:5353.", metavar="[HOST]:PORT"
+        ),
     ] = None,
     api: Annotated[
         str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
@@ -66,6 +71,8 @@ def up_command(
     An invalid manifest is reported and retried when its file changes; the others are still applied. SIGHUP
     reloads zone files, TSIG keys, the DNS over TLS certificate and cookie secrets.
     """
+    if prune and not manifests:
+        raise typer.BadParameter("requires -f", param_hint="--prune")
     for path in manifests or ():
         if not path.exists():
             raise typer.BadParameter(f"{path}: no such file or directory", param_hint="-f")
@@ -73,15 +80,16 @@ def up_command(
         if data_dir.exists() and not data_dir.is_dir():
             raise typer.BadParameter(f"{data_dir} is not a directory", param_hint="--data-dir")
     server = server_options.build_config(SERVER_NAME)
-    if dns is not None:
+    if dns:
         others = server.listen if server_options.listeners.listen else ()
-        server = replace(server, listen=parse_addresses([dns], "--dns") + others)
+        server = replace(server, listen=parse_addresses(dns, "--dns") + others)
     config = UpConfig(
         data_dir=data_dir,
         manifests=tuple(manifests or ()),
         api=parse_address(api, "--api"),
         server=server,
         demo=demo,
+        prune=prune,
         providers=providers(SYSTEM_NAMESPACE),
         apps=apps,
     )

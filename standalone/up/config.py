@@ -28,6 +28,7 @@ class UpConfig:
     manifests: tuple[Path, ...] = ()
     api: tuple[str, int] = ("127.0.0.1", 6443)
     demo: bool = False
+    prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()
     apps: AppsConfig = field(default_factory=AppsConfig)
 

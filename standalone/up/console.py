@@ -63,6 +63,10 @@ class UpConsole:
         """Print the result of applying changed manifest files."""
         self._print_apply_result(applied, problems)
 
+    def print_pruning(self, messages: Sequence[str]) -> None:
+        for message in messages:
+            self._print_line(f"  {message}")
+
     def print_stopping(self) -> None:
         self._print_line("Stopping.")
 

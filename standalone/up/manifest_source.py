@@ -1,6 +1,6 @@
 """Loading, applying and watching the manifests passed to `dns-api up -f`.
 
-An invalid manifest does not block other files. Deleting a file does not delete its objects.
+An invalid manifest does not block other files, but it suspends pruning.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ import yaml
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.errors import KubeError
+from kube.objects import ObjectMeta
+from standalone.store.errors import DataDirError
 from standalone.up.config import FIELD_MANAGER
+from standalone.up.prune import Pruner
 
 POLL_INTERVAL_S: Final = 1.0
 SUFFIXES: Final = (".yaml", ".yml", ".json")
@@ -55,47 +58,84 @@ ResultCallback = Callable[[int, Sequence[ApplyFailure]], None]
 class ManifestSource:
     """A set of manifest files and directories to apply and watch."""
 
-    def __init__(self, client: Client, paths: Sequence[Path]) -> None:
+    def __init__(self, client: Client, paths: Sequence[Path], pruner: Pruner) -> None:
         self._client = client
         self._discovery = Discovery(client)
         self._paths = paths
-        self._seen: dict[Path, FileVersion] = {}
+        self._pruner = pruner
+        self._seen: dict[Path, FileVersion | None] = {}
+        self._uids: dict[Path, set[str]] = {}
+        self._failed: set[Path] = set()
+        self._terminating: list[ManifestDocument] = []
 
     async def apply_all(self) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
         """Apply all manifests and return the applied documents and the failures."""
         self._seen = self._stat_files()
         return await self._apply_files(list(self._seen))
 
-    async def watch(self, report: ResultCallback) -> None:
-        """Poll for new or changed files until cancelled, applying them and passing the results to `report`."""
+    async def watch(self, report: ResultCallback, report_pruning: Callable[[Sequence[str]], None]) -> None:
+        """Poll until cancelled. Apply changed files, and prune once no file has changed for one interval."""
+        prune_due, reported = True, set[str]()
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
-            current = await asyncio.to_thread(self._stat_files)
-            changed = [path for path, version in current.items() if self._seen.get(path) != version]
-            self._seen = current
-            if changed:
+            previous, self._seen = self._seen, await asyncio.to_thread(self._stat_files)
+            if previous != self._seen:
+                changed = [
+                    path
+                    for path, version in self._seen.items()
+                    if (path, version) not in previous.items() or path in self._failed
+                ]
                 applied, problems = await self._apply_files(changed)
-                report(len(applied), problems)
+                if changed:
+                    report(len(applied), problems)
+                prune_due = True
+                continue
+            # An object whose manifest came back during its deletion must be created again afterwards.
+            terminating, self._terminating = self._terminating, []
+            if problems := (await self.apply_documents(terminating))[1]:
+                report(0, problems)
+            if prune_due:
+                messages = await self._prune()
+                report_pruning([message for message in messages if message not in reported])
+                prune_due, reported = self._pruner.pending, set(messages)
 
-    def _stat_files(self) -> dict[Path, FileVersion]:
-        versions = {}
-        for path in list_manifest_files(self._paths):
+    async def _prune(self) -> list[str]:
+        if failed := self._failed & self._seen.keys():
+            return [f"not pruned  fix {min(failed)} to resume pruning"] if self._pruner.enabled else []
+        declared = {uid for uids in self._uids.values() for uid in uids}
+        files = [path for path, uids in self._uids.items() if uids]
+        # An empty directory may be a volume that is not mounted.
+        empty = [root for root in self._paths if not any(path.is_relative_to(root) for path in files)]
+        return await self._pruner.prune(self._paths, declared, f"{empty[0]} contains no manifests" if empty else "")
+
+    def _stat_files(self) -> dict[Path, FileVersion | None]:
+        versions: dict[Path, FileVersion | None] = {}
+        for path in list_manifest_files(self._paths, exclude=self._pruner.path.parent):
             try:
                 found = path.stat()
-            except FileNotFoundError:
-                continue
-            versions[path] = (found.st_mtime_ns, found.st_size)
+                versions[path] = (found.st_ctime_ns, found.st_size)
+            except OSError:
+                versions[path] = None
         return versions
 
     async def _apply_files(self, paths: Sequence[Path]) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
         documents: list[ManifestDocument] = []
         problems: list[ApplyFailure] = []
+        unchanged = self._seen.keys() - paths
+        self._uids = {path: self._uids[path] if path in unchanged else set() for path in self._seen}
+        self._terminating = [document for document in self._terminating if document.path in unchanged]
+        self._failed.clear()
         for path in paths:
             try:
                 documents += await asyncio.to_thread(read_manifests, path)
             except ManifestError as error:
+                self._failed.add(path)
                 problems.append(ApplyFailure(str(path), str(error)))
         applied, rejected = await self.apply_documents(documents)
+        try:
+            await self._pruner.save()
+        except (OSError, DataDirError) as error:
+            problems.append(ApplyFailure(str(self._pruner.path), str(error)))
         return applied, problems + rejected
 
     async def apply_documents(
@@ -118,9 +158,16 @@ class ManifestSource:
             ref = await self._discovery.resolve_kind(content["apiVersion"], content["kind"])
             if ref.namespaced:
                 content["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)
-            await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
+            obj = await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
         except KubeError as error:
+            self._failed.add(document.path)
             return ApplyFailure(document.location, error.message)
+        if document.path in self._uids:
+            meta = ObjectMeta.parse(obj)
+            self._uids[document.path].add(meta.uid)
+            self._pruner.record(ref, meta, document.path)
+            if meta.deleting:
+                self._terminating.append(document)
         return None
 
 
@@ -128,15 +175,26 @@ class ManifestError(ValueError):
     """A manifest file is unreadable or invalid."""
 
 
-def list_manifest_files(paths: Sequence[Path]) -> list[Path]:
-    """Expand each directory in `paths` to its sorted YAML and JSON files, without recursing."""
-    found: list[Path] = []
-    for path in paths:
-        if path.is_dir():
-            found += sorted(child for child in path.iterdir() if child.suffix in SUFFIXES and child.is_file())
-        else:
-            found.append(path)
-    return found
+def list_manifest_files(paths: Sequence[Path], exclude: Path) -> list[Path]:
+    """Expand directories recursively to their sorted YAML and JSON files, skipping hidden entries and `exclude`.
+
+    A directory or link that cannot be read is returned as is, so that it causes an error instead of appearing empty.
+    """
+    excluded = exclude.resolve()
+
+    def expand(path: Path, parents: tuple[Path, ...]) -> Iterator[Path]:
+        try:
+            if not path.is_dir():
+                if not parents or not path.exists() or (path.suffix in SUFFIXES and path.is_file()):
+                    yield path
+            elif (real := path.resolve()) not in parents and not (parents and excluded in (real, parents[0])):
+                for child in sorted(path.iterdir()):
+                    if not child.name.startswith("."):
+                        yield from expand(child, (*parents, real))
+        except OSError:
+            yield path
+
+    return [file for path in paths for file in expand(path, ())]
 
 
 def read_manifests(path: Path) -> list[ManifestDocument]:
@@ -152,7 +210,7 @@ def read_manifests(path: Path) -> list[ManifestDocument]:
         mark = error.problem_mark
         where = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
         raise ManifestError(f"invalid YAML: {where}{error.problem}") from error
-    except yaml.YAMLError as error:
+    except (yaml.YAMLError, ValueError) as error:
         raise ManifestError(f"invalid YAML: {error}") from error
     return [
         ManifestDocument(path, number, manifest)

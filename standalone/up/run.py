@@ -28,6 +28,7 @@ from standalone.up.console import SampleQuery, UpConsole, find_sample_query
 from standalone.up.install import demo_manifests, install, publish_server_endpoint
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
+from standalone.up.prune import Pruner
 
 READY_TIMEOUT_S: Final = 5.0
 READY_POLL_INTERVAL_S: Final = 0.05
@@ -99,7 +100,8 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         await _start_manager(stack, client, api, config)
         console.print_starting("name server")
         name_server = await _start_name_server(stack, client, config)
-        source = ManifestSource(client, config.manifests)
+        pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
+        source = ManifestSource(client, config.manifests, pruner)
         applied, problems = await source.apply_all()
         if config.demo:
             demo_applied, demo_problems = await source.apply_documents(_build_demo_documents())
@@ -108,7 +110,9 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         if sample is not None:
             await wait_until_programmed(client, sample)
         console.print_ready(api.url, name_server.addresses, config.kubeconfig, applied, problems, sample)
-        await stack.enter_async_context(_run_in_background(source.watch(console.print_reapplied)))
+        await stack.enter_async_context(
+            _run_in_background(source.watch(console.print_reapplied, console.print_pruning))
+        )
         on_failure.pop_all()
         yield name_server
 

@@ -160,7 +160,7 @@ def test_invalid_manifest_is_reported_and_applied_once_fixed(tmp_path: Path, env
 
 @pytest.mark.parametrize("option", ["--api", "--dns", "--http"])
 def test_port_in_use_is_reported(tmp_path: Path, environment: dict[str, str], busy_address: str, option: str) -> None:
-    args = [*ANY_PORTS, option, busy_address, "--data-dir", str(tmp_path / "d")]
+    args = [*ANY_PORTS, option, busy_address, "--dns", "127.0.0.1:0", "--data-dir", str(tmp_path / "d")]
     result = run_process("up", *args, environment=environment)
     assert result.code == 1
     assert result.stderr.startswith("error: ")
