@@ -1,14 +1,17 @@
-"""`dns-api withdrawal`: list RecordWithdrawals and create waivers."""
+"""`dns-api withdrawal`: list and archive RecordWithdrawals, and create waivers."""
 
 from __future__ import annotations
 
 import getpass
 import os
+from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
 import orjson
 import typer
+import yaml
 
 from cli.api.connection import (
     AllNamespacesOption,
@@ -29,9 +32,11 @@ from controllers.api.record_withdrawal import (
     WithdrawalCondition,
     parse_record_withdrawal,
 )
+from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.waiver import spec_digest
 from kube.client import Client
 from kube.errors import NotFound
+from kube.text import pluralize
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
 EXIT_NOT_READY: Final = 1
@@ -55,9 +60,12 @@ class Reservation:
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(
-        name="withdrawal", help="List address withdrawals, or waive their verification.", no_args_is_help=True
+        name="withdrawal",
+        help="List or archive address withdrawals, or waive their verification.",
+        no_args_is_help=True,
     )
     commands.command("list")(list_command)
+    commands.command("archive")(archive_command)
     commands.command("waive")(waive_command)
     app.add_typer(commands)
 
@@ -75,6 +83,22 @@ def list_command(
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
     run_with_client(connection, lambda client: _list(client, where))
+
+
+def archive_command(
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the objects without deleting them.")] = False,
+    namespace: NamespaceOption = None,
+    all_namespaces: AllNamespacesOption = False,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Print the Ready RecordWithdrawals and their waivers as YAML, and delete them.
+
+    Append the output to a file to keep the evidence.
+    """
+    connection = connect(kubeconfig, context)
+    where = "" if all_namespaces else namespace or connection.namespace
+    run_with_client(connection, lambda client: _archive(client, where, dry_run))
 
 
 def waive_command(
@@ -134,7 +158,33 @@ async def _list(client: Client, namespace: str) -> int:
     rows = [_row(claim) if namespace else (claim.meta.namespace, *_row(claim)) for claim in ordered]
     for line in TableWriter().format_rows([header, *rows]):
         typer.echo(line)
+    for zone, count in Counter(claim.spec.zone_ref.resolve_key(claim.meta.namespace) for claim in claims).items():
+        if warning := limit_warning(zone, count):
+            typer.echo(f"warning: {warning}", err=True)
     return 0 if all(_status(claim, WithdrawalCondition.READY) == "True" for claim in claims) else EXIT_NOT_READY
+
+
+async def _archive(client: Client, namespace: str, dry_run: bool) -> int:
+    waivers = (await client.list(RECORD_WITHDRAWAL_WAIVERS, namespace=namespace)).items
+    objects = (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
+    archived = 0
+    for obj in objects:
+        claim = parse_record_withdrawal(obj)
+        if _status(claim, WithdrawalCondition.READY) != "True":
+            continue
+        own = [each for each in waivers if each["spec"]["claimRef"]["uid"] == claim.meta.uid]
+        typer.echo(yaml.safe_dump_all([obj, *own], explicit_start=True), nl=False)
+        # No resourceVersion precondition: each deletion briefly resets the status of the zone's other withdrawals.
+        for ref, each in [(RECORD_WITHDRAWALS, obj), *((RECORD_WITHDRAWAL_WAIVERS, waiver) for waiver in own)]:
+            meta = each["metadata"]
+            with suppress(NotFound):
+                await client.delete(
+                    ref, name=meta["name"], namespace=meta["namespace"], uid=meta["uid"], dry_run=dry_run
+                )
+        archived += 1
+    suffix = " (dry run)" if dry_run else ""
+    typer.echo(f"archived {archived} of {pluralize(len(objects), 'RecordWithdrawal')}{suffix}", err=True)
+    return 0
 
 
 def _row(claim: RecordWithdrawal) -> tuple[str, ...]:

@@ -83,6 +83,7 @@ parse_record_withdrawal_waiver = make_parser(RecordWithdrawalWaiverSpec, RecordW
 
 WITHDRAWAL_KEYS: Final = ["claimNamespace", "claimName"]
 MAX_WITHDRAWALS: Final = 256
+WITHDRAWAL_WARNING_THRESHOLD: Final = MAX_WITHDRAWALS // 2
 MAX_SERVERS: Final = 32
 
 

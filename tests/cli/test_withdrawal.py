@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import time
 
 import pytest
+import yaml
 
 from controllers.api.record_withdrawal import address_label
 from tests.cli.command import Cli
@@ -29,6 +31,15 @@ def withdrawal(name: str, owner: str, address: str) -> str:
 
 def wait(cli: Cli, name: str, goal: str) -> None:
     cli.ok("wait", f"recordwithdrawal/{name}", "--for", f"condition={goal}", "--timeout", "25s")
+
+
+def publish_and_delete(cli: Cli, *ttls_s: int) -> None:
+    record = record_set("www", "192.0.2.7")
+    for ttl_s in ttls_s:
+        record["spec"]["ttl"] = ttl_s
+        cli.ok("apply", "-f", "-", stdin=to_yaml(record))
+        cli.ok("wait", "rrset/www")
+    cli.ok("delete", "rrset/www")
 
 
 def row(cli: Cli) -> list[str]:
@@ -88,12 +99,35 @@ def test_rejected_withdrawal_cannot_be_waived(cli: Cli, served_zone: str) -> Non
     assert "is not accepted" in cli.fails("withdrawal", "waive", "star", *WAIVE, "--dry-run")
 
 
+def test_late_withdrawal_waits_for_the_ttl_before_it_was_lowered(cli: Cli, served_zone: str) -> None:
+    publish_and_delete(cli, 7200, 60)
+    cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
+    deadline = time.monotonic() + 25
+    while "second probe" not in str(status := cli.object("zoneunit/zone")["status"]):
+        assert time.monotonic() < deadline, status
+        time.sleep(0.05)
+    assert status["withdrawals"][0]["provider"]["state"]["ttlSeconds"] == 7200
+
+
+def test_archive_prints_and_deletes_only_ready_withdrawals(cli: Cli, served_zone: str) -> None:
+    for name in ("pending", "old"):
+        cli.ok("apply", "-f", "-", stdin=withdrawal(name, name, "192.0.2.7"))
+    cli.ok("withdrawal", "waive", "old", *WAIVE)
+    wait(cli, "old", "Ready")
+    for flags in (["--dry-run"], []):
+        archived = yaml.safe_load_all(cli.ok("withdrawal", "archive", *flags))
+        assert [each["kind"] for each in archived] == ["RecordWithdrawal", "RecordWithdrawalWaiver"]
+    assert row(cli)[0] == "pending"
+    assert "not found" in cli.fails("get", "recordwithdrawalwaiver/old")
+
+
 def test_list_is_empty_without_withdrawals(cli: Cli) -> None:
     assert cli.ok("withdrawal", "list") == ""
 
 
 @pytest.mark.slow
 def test_unpublished_address_is_verified_as_withdrawn(cli: Cli, served_zone: str) -> None:
+    publish_and_delete(cli, 60)
     cli.ok("apply", "-f", "-", stdin=withdrawal("old", "www", "192.0.2.7"))
     # Verification takes a minute, plus another probe round if a query times out under load.
     cli.ok("wait", "recordwithdrawal/old", "--for", "condition=Withdrawn", "--timeout", "600s")

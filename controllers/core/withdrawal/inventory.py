@@ -15,6 +15,7 @@ from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
     MAX_WITHDRAWALS,
+    WITHDRAWAL_WARNING_THRESHOLD,
     AddressType,
     RecordWithdrawal,
     UnitWithdrawal,
@@ -78,6 +79,15 @@ def evaluate_withdrawal(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs)
 def limit_exceeded(count: int) -> WithdrawalAcceptance:
     return invalid_withdrawal(
         f"The Zone has {count} RecordWithdrawals, but the limit is {MAX_WITHDRAWALS}. Delete some to resume verification."
+    )
+
+
+def limit_warning(zone: ObjectKey, count: int) -> str | None:
+    if count < WITHDRAWAL_WARNING_THRESHOLD:
+        return None
+    return (
+        f"Zone {zone} has at least {WITHDRAWAL_WARNING_THRESHOLD} RecordWithdrawals, and the limit is {MAX_WITHDRAWALS}. "
+        "Remove the verified ones with `dns-api withdrawal archive`."
     )
 
 

@@ -41,6 +41,7 @@ from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.conversion import ConversionClient
 from controllers.core.providercontract.conversion_queue import ConversionQueue, Converter
 from controllers.core.withdrawal.informer import claim_key_of, withdrawal_zone_key
+from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import (
@@ -321,6 +322,10 @@ class CoreReconciler:
         if isinstance(status, RecordWithdrawalStatus):
             with suppress(NotFound):
                 await send_patch(self._client, status_patch(ref, claim.meta, status))
+            is_new = not claim.status.conditions
+            if is_new and inputs.zone and (warning := limit_warning(inputs.key, len(inputs.withdrawals))):
+                zone = ObjectReference.from_meta(ZONES, inputs.zone.meta)
+                self._recorder.event(zone, EventType.WARNING, "WithdrawalLimitApproaching", warning)
         else:
             status = await self._write_status_with_fallback(ref, claim.meta, status, claim.status, inputs.provider)
         regarding = ObjectReference.from_meta(ref, claim.meta)

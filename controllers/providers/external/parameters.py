@@ -13,6 +13,7 @@ from pydantic import ConfigDict, Field, ValidationError
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
+from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
@@ -86,6 +87,7 @@ class Parameters(Model):
             json_schema_extra={"default": "Observe"},
         ),
     ] = DeletionPolicy.OBSERVE
+    unknown_ttl: UnknownTTL = DEFAULT_UNKNOWN_TTL_S
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +100,7 @@ class ProbeSettings:
     timeout_s: int = 5
     require_all: bool = True
     deletion_policy: DeletionPolicy = DeletionPolicy.OBSERVE
+    unknown_ttl_s: int = DEFAULT_UNKNOWN_TTL_S
 
 
 def parse_duration(text: str) -> int:
@@ -138,6 +141,7 @@ def evaluate_parameters(zone_class: ZoneClass) -> ProbeSettings | ConditionResul
         timeout_s=_parse_bounded_duration("probeTimeout", parameters.probe_timeout, 1, MAX_TIMEOUT_S, errors),
         require_all=parameters.require_all_servers,
         deletion_policy=parameters.deletion_policy,
+        unknown_ttl_s=parameters.unknown_ttl,
     )
     return invalid_parameters(errors) if errors else settings
 

@@ -18,6 +18,7 @@ from pydantic_core import ErrorDetails
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import Address
+from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
@@ -154,6 +155,7 @@ class Parameters(Payload):
         int,
         Field(ge=1, le=1000, description="How many live name servers must serve a change before it is Programmed."),
     ] = 1
+    unknown_ttl: UnknownTTL = DEFAULT_UNKNOWN_TTL_S
 
 
 @dataclass(frozen=True, slots=True)

@@ -45,7 +45,6 @@ from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 MIN_TTL_S: Final = 60
-MAX_TTL_S: Final = 3600
 MAX_EVIDENCE_AGE_S: Final = 600
 MAX_SERVERS_IN_MESSAGE: Final = 5
 MAX_STORED_SERVERS: Final = 16
@@ -107,7 +106,8 @@ class ServerObservation:
 class WithdrawalObservation:
     """One probe of all servers for a withdrawal.
 
-    `started_s` and `ended_s` are readings of the monotonic clock whose ID is `clock`.
+    `started_s` and `ended_s` are readings of the monotonic clock whose ID is `clock`. `cached_s` is how long
+    after the probe resolvers may still cache the address, according to the zone's history.
     """
 
     servers: Sequence[ServerObservation]
@@ -117,6 +117,7 @@ class WithdrawalObservation:
     started_s: float = 0.0
     ended_s: float = 0.0
     clock: str = ""
+    cached_s: int = 0
 
     @property
     def publishing(self) -> list[ServerObservation]:
@@ -132,7 +133,7 @@ class _ObservationState:
     """Persisted verification progress.
 
     `clean_since` is when all `servers` first answered without the address, and `since_ms` is the same instant on
-    the monotonic `clock`. `ttl_s` is the last TTL seen for the address.
+    the monotonic `clock`. `ttl_s` is the longest TTL known for the address.
     """
 
     clean_since: datetime | None = None
@@ -144,7 +145,7 @@ class _ObservationState:
 
     @property
     def wait_s(self) -> int:
-        return min(max(self.ttl_s, MIN_TTL_S), MAX_TTL_S)
+        return max(self.ttl_s, MIN_TTL_S)
 
 
 WithdrawalResult = tuple[ConditionStatus, WithdrawalReason, str]
@@ -159,7 +160,11 @@ def build_withdrawal_status(
 ) -> UnitWithdrawalStatus:
     """Update a withdrawal's status with the latest observation, if any. Repeating an observation has no effect."""
     same = previous is not None and _matches_claim(previous, item, zone_class)
-    state = _parse_state(previous) if same and previous is not None else _ObservationState()
+    state = (
+        _parse_state(previous) if previous is not None and previous.claim_uid == item.claim_uid else _ObservationState()
+    )
+    if not same:
+        state = _ObservationState(ttl_s=state.ttl_s)
     state, withdrawn = _evaluate_withdrawn(item, state, observation)
     ready, override = _evaluate_release(item, withdrawn)
     desired = [_build_condition(_C.WITHDRAWN, withdrawn, item), _build_condition(_C.READY, ready, item)]
@@ -210,7 +215,7 @@ def _evaluate_withdrawn(
 ) -> tuple[_ObservationState, WithdrawalResult]:
     """Return the new verification state and the Withdrawn condition."""
     if not item.allowed:
-        return _ObservationState(), (
+        return _ObservationState(ttl_s=state.ttl_s), (
             _U,
             _R.RECONCILING,
             "Name servers are not queried because the claim is not accepted.",
@@ -218,7 +223,7 @@ def _evaluate_withdrawn(
     if observation is None:
         return state, (_U, _R.RECONCILING, "Querying the zone's name servers.")
     if publishing := observation.publishing:
-        ttl_s = max(server.ttl_s or 0 for server in publishing)
+        ttl_s = max(state.ttl_s, *(server.ttl_s or 0 for server in publishing))
         message = (
             f"{len(publishing)} of {len(observation.servers)} servers still serve {item.address} "
             f"for {item.name}: {_format_servers(publishing)}."
@@ -238,7 +243,8 @@ def _evaluate_absence(
     same_servers = state.clean_since is not None and servers <= state.servers
     if not same_servers or (state.clock != observation.clock and not state.verified):
         ended = max(observation.started, observation.ended)
-        state = _ObservationState(ended, ceil(observation.ended_s * 1000), observation.clock, servers, state.ttl_s)
+        ttl_s = max(state.ttl_s, observation.cached_s)
+        state = _ObservationState(ended, ceil(observation.ended_s * 1000), observation.clock, servers, ttl_s)
     count = len(observation.servers)
     if state.verified or observation.started_s * 1000 >= state.since_ms + state.wait_s * 1000:
         message = f"None of {count} servers returned the address in two probes at least {state.wait_s} s apart."

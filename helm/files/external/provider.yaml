@@ -54,6 +54,13 @@ spec:
                 - Observe
                 - Forget
                 default: Observe
+              unknownTTL:
+                type: integer
+                description: TTL in seconds that a RecordWithdrawal assumes for records that dns-api did not see. Defaults
+                  to 3600.
+                default: 3600
+                minimum: 0
+                maximum: 2147483647
     zone:
       schemas:
         adoption:

@@ -6,7 +6,8 @@ It never writes DNS, so a terminating ZoneUnit is finalized immediately.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import datetime
 from typing import Any, Final
 
 import dns.rdatatype
@@ -33,6 +34,7 @@ from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
 from controllers.providers.shared.status import BasicItem, ItemResult, ZoneResult, basic_items, invalid_item_result
+from controllers.providers.shared.ttl_history import ANY_ADDRESS, RESOLVING_TYPES, TtlHistory
 from controllers.providers.shared.view import (
     ZoneUnitPhase,
     ZoneUnitView,
@@ -50,6 +52,7 @@ from controllers.runtime.controller import Channel, Controller, Requeue, Watches
 from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.objects import ObjectKey
+from zonemodel.model import Model
 from zonemodel.name import Fqdn
 from zonemodel.records import body_field
 
@@ -127,6 +130,28 @@ def _server_data(probe_round: ProbeRound) -> Iterable[ServerData]:
         yield ServerData(server=name, answer=answer.code, serial=serials[0] if serials else None)
 
 
+class ZoneTtls(Model):
+    """The longest TTL of the zone's address and alias RecordSets, and its earlier values. Stored in the ZoneUnit."""
+
+    longest_s: int = 0
+    history: TtlHistory = TtlHistory()
+
+    def update(self, longest_s: int, now: datetime) -> ZoneTtls:
+        replaced = [(ANY_ADDRESS, self.longest_s)] if longest_s < self.longest_s else []
+        return ZoneTtls(longest_s=longest_s, history=self.history.retire(replaced, now))
+
+
+def _longest_ttl_s(view: ZoneUnitView, probe_round: ProbeRound | None) -> int:
+    """Return the longest declared or observed TTL of the RecordSets that can lead to an address."""
+    items = [item for part in view.parts for item in part.spec.record_sets if item.type in RESOLVING_TYPES]
+    ttls_s = [item.ttl for item in items]
+    if probe_round is not None:
+        for item in items:
+            question = build_question(item.name, item.type.code, Fqdn(probe_round.zone), probe_round.label)
+            ttls_s += [answer.ttl_s for _, answer in probe_round.answers_for(question)]
+    return max(filter(None, ttls_s), default=0)
+
+
 RESYNC_S: Final = 600.0
 
 
@@ -189,14 +214,28 @@ class ZoneUnitReconciler:
             )
             evidence = probed.round if probed is not None and is_valid_evidence(probed, plan) else None
             zone, results = build_zone_result(ctx, evaluation.condition), build_item_results(ctx, items)
-        withdrawals = self._observe_withdrawals(view, main, evidence)
+        stored, now = self._reporter.get_status(main).provider, self._context.wall_clock()
+        ttls = ZoneTtls.model_validate((stored.state if stored else None) or {})
+        ttls = ttls.update(_longest_ttl_s(view, evidence), now)
+        # Others edit the zone, so it may always have served the address with a TTL that no probe saw.
+        unknown_ttl_s = evaluation.parameters.unknown_ttl_s if evaluation.parameters else 0
+        cached_s = max(
+            unknown_ttl_s, ttls.longest_s, ttls.history.remaining_s(ANY_ADDRESS, evidence.ended if evidence else now)
+        )
+        withdrawals = self._observe_withdrawals(view, main, evidence, cached_s)
         result = ZoneResult(
-            zone.accepted, zone.programmed, zone.name_servers, zone.data, deferrable=True, withdrawals=withdrawals
+            zone.accepted,
+            zone.programmed,
+            zone.name_servers,
+            zone.data,
+            unit_state=ttls.dump(),
+            deferrable=True,
+            withdrawals=withdrawals,
         )
         await send_patches(self._kube, self._reporter.report(view.key, view.parts, result, items, results))
 
     def _observe_withdrawals(
-        self, view: ZoneUnitView, main: ZoneUnit, evidence: ProbeRound | None
+        self, view: ZoneUnitView, main: ZoneUnit, evidence: ProbeRound | None, cached_s: int
     ) -> tuple[UnitWithdrawalStatus, ...]:
         """Build withdrawal statuses. `evidence` is the latest probe round, if it is still valid."""
         observations: dict[str, WithdrawalObservation] = {}
@@ -204,7 +243,11 @@ class ZoneUnitReconciler:
             found = {
                 item.claim_uid: build_observation(item, evidence) for item in main.spec.withdrawals if item.allowed
             }
-            observations = {uid: observation for uid, observation in found.items() if observation is not None}
+            observations = {
+                uid: replace(observation, cached_s=cached_s)
+                for uid, observation in found.items()
+                if observation is not None
+            }
         previous = self._reporter.get_status(main).withdrawals
         now = self._context.wall_clock()
         return build_withdrawal_statuses(main.spec.withdrawals, previous, class_binding(view), observations, now)

@@ -115,7 +115,7 @@ class ZoneUnitReconciler:
         if not report_after_s:
             results = build_item_results(items, publication, history, rollout, decision)
             zone = build_zone_result(view.key, publication, history, rollout, decision)
-            published = PublishedState(decision.header, history, rollout)
+            published = PublishedState(decision.header, history, rollout, publication.manifest, decision.unknown_ttl_s)
             previous = self._reporter.get_status(main).withdrawals
             now_time = self._context.wall_clock()
             withdrawals = self._withdrawals.observe(view, main, published, previous, now_time)

@@ -34,6 +34,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     infer_page_count,
     needs_base,
 )
+from controllers.providers.hosted.zoneunit.ttl_history import build_annotations
 from controllers.providers.hosted.zoneunit.view import (
     HostedObject,
     HostedView,
@@ -152,18 +153,21 @@ class HostedZoneWriter:
         serial: int,
         previous: ManifestObject | None,
         serial_offset: int | None,
+        annotations: Mapping[str, str],
     ) -> ManifestObject:
         """Create the manifest or replace `previous`. The snapshot's pages must already exist."""
         spec = _build_spec(owner, layout, serial)
         if serial_offset is not None:
             spec["serialOffset"] = serial_offset
         if previous is None:
-            obj = await self._create_manifest(key, _build_object(key.namespace, key.name, owner, spec))
+            obj = await self._create_manifest(
+                key, _build_object(key.namespace, key.name, owner, spec, annotations=annotations)
+            )
         else:
+            operations = _build_replace_patch(previous, owner, spec)
+            operations.append({"op": "add", "path": "/metadata/annotations", "value": annotations})
             try:
-                obj = await send_patch(
-                    self._client, Patch(HOSTED_ZONES, key, _build_replace_patch(previous, owner, spec))
-                )
+                obj = await send_patch(self._client, Patch(HOSTED_ZONES, key, operations))
             except NotFound as error:
                 raise Conflict(error.message, code=error.code, reason=error.reason) from error
         parsed = parse_hosted_object(obj)
@@ -192,11 +196,13 @@ def _name_conflict_error(parsed: HostedObject) -> KubeError:
     return KubeError(f"HostedZone {parsed.meta.key} already exists and is {kind}")
 
 
-def _build_object(namespace: str, name: str, owner: ZoneUnit, spec: Mapping[str, Any]) -> dict[str, Any]:
+def _build_object(
+    namespace: str, name: str, owner: ZoneUnit, spec: Mapping[str, Any], **metadata: object
+) -> dict[str, Any]:
     return {
         "apiVersion": HOSTED_ZONES.api_version,
         "kind": HOSTED_ZONES.kind,
-        "metadata": {"namespace": namespace, "name": name, "ownerReferences": [_owner_reference(owner)]},
+        "metadata": {"namespace": namespace, "name": name, "ownerReferences": [_owner_reference(owner)], **metadata},
         "spec": spec,
     }
 
@@ -279,6 +285,7 @@ class SnapshotPublisher:
         self._writer = writer
         self._mutations = mutations
         self._serials = SerialAllocator(wall_clock)
+        self._wall_clock = wall_clock
         self._clock = clock
 
     async def publish(
@@ -453,7 +460,10 @@ class SnapshotPublisher:
         else:
             serial = previous if same and previous is not None else self._serials.next(domain, previous)
         offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
-        manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset)
+        annotations = build_annotations(
+            existing, history.entries, layout, self._wall_clock(), restored=discarded is not None
+        )
+        manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset, annotations)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
         history.generation, history.serial = manifest.meta.generation, serial
         if not same:

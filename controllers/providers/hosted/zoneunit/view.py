@@ -31,6 +31,7 @@ from controllers.providers.hosted.servers import (
 )
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
+from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S
 from controllers.providers.shared.view import (
     ZoneUnitPhase,
     ZoneUnitView,
@@ -208,6 +209,7 @@ class PublishDecision:
     min_ready_servers: int = 1
     resolvers: tuple[Address, ...] | None = None
     """Resolvers for alias targets. Empty selects the system resolvers, and None pauses resolution."""
+    unknown_ttl_s: int = DEFAULT_UNKNOWN_TTL_S
 
 
 AgeKey = tuple[str, bool, ObjectKey]
@@ -259,6 +261,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         header,
         parameters.min_ready_servers,
         resolvers=tuple(map(parse_address_port, parameters.resolvers)),
+        unknown_ttl_s=parameters.unknown_ttl,
     )
 
 

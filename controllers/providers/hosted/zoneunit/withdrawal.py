@@ -10,7 +10,6 @@ import secrets
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
-from ipaddress import ip_address
 from typing import Final
 
 from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawal, UnitWithdrawalStatus
@@ -19,7 +18,8 @@ from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntries, SnapshotHistory
 from controllers.providers.hosted.zoneunit.status import RolloutStatus
-from controllers.providers.hosted.zoneunit.view import HostedView
+from controllers.providers.hosted.zoneunit.ttl_history import read_ttl_history, record_addresses
+from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject
 from controllers.providers.shared.withdrawal import (
     ServerObservation,
     WithdrawalObservation,
@@ -71,7 +71,7 @@ class PublishedZone:
             if source is None:
                 return None
             record = self._get_record(source, record_type)
-            if record is not None and address in _addresses(record):
+            if record is not None and address in record_addresses(record):
                 return max(ttl_s, record.ttl)
             if address in self.hosts.get(OwnerName(source), ()):
                 return ttl_s
@@ -87,11 +87,6 @@ class PublishedZone:
         return entry.record if entry is not None else None
 
 
-def _addresses(record: HostedRecordSet) -> frozenset[str]:
-    texts = record.a.addresses if record.a is not None else record.aaaa.addresses if record.aaaa is not None else ()
-    return frozenset(str(ip_address(text)) for text in texts)
-
-
 CLOCK_ID_OCTETS: Final = 8
 
 
@@ -102,6 +97,8 @@ class PublishedState:
     header: ZoneHeader | None
     history: SnapshotHistory
     rollout: RolloutStatus
+    manifest: ManifestObject | None
+    unknown_ttl_s: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,11 +148,16 @@ class WithdrawalObserver:
         observations = {}
         if probed is not None and _is_valid_evidence(probed, plan, trigger):
             found = ((item, build_observation(item, probed.round)) for item in items)
+            ended = probed.round.ended
+            ttl_history = read_ttl_history(published.manifest, now)
             observations = {
                 item.claim_uid: _with_snapshot(
                     self._reset_clock_if_stale(view.key, item, observation),
                     ttls_s[item.claim_uid],
                     published,
+                    cached_s=max(
+                        ttl_history.remaining_s(item.address, ended, published.unknown_ttl_s), _wildcard_ttl(item, zone)
+                    ),
                     snapshot_known=zone is not None,
                 )
                 for item, observation in found
@@ -217,12 +219,26 @@ def _address_ttl(item: UnitWithdrawal, zone: PublishedZone | None) -> int | None
     return zone.address_ttl(item.name, RecordType(item.type.value), item.address) if zone is not None else None
 
 
+def _wildcard_ttl(item: UnitWithdrawal, zone: PublishedZone | None) -> int:
+    """Return the address's TTL at wildcards above the name. A new name hides them without replacing any record."""
+    if zone is None:
+        return 0
+    labels = item.name.split(".")
+    wildcards = (".".join(["*", *labels[start + 1 :]]) for start in range(len(labels)))
+    return max(zone.address_ttl(name, RecordType(item.type.value), item.address) or 0 for name in wildcards)
+
+
 def _with_snapshot(
-    observation: WithdrawalObservation, ttl_s: int | None, published: PublishedState, *, snapshot_known: bool
+    observation: WithdrawalObservation,
+    ttl_s: int | None,
+    published: PublishedState,
+    *,
+    cached_s: int,
+    snapshot_known: bool,
 ) -> WithdrawalObservation:
     """Combine a DNS observation with the content and rollout of the snapshot."""
     observations = tuple(_apply_snapshot(observation.servers, ttl_s, published.rollout, snapshot_known=snapshot_known))
-    return replace(observation, servers=observations, serial=published.history.serial)
+    return replace(observation, servers=observations, serial=published.history.serial, cached_s=cached_s)
 
 
 def _apply_snapshot(

@@ -10,7 +10,7 @@ import pytest
 
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RecordWithdrawal, WithdrawalReason, address_label
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec
-from controllers.core.withdrawal.inventory import WithdrawalAcceptance, compose_withdrawals
+from controllers.core.withdrawal.inventory import WithdrawalAcceptance, compose_withdrawals, limit_warning
 from controllers.core.withdrawal.waiver import spec_digest
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.inputs import ZoneInputs
@@ -330,3 +330,8 @@ def test_name_too_long_for_the_zone_is_rejected() -> None:
     found = acceptance(inputs(claim), claim)
     assert found.reason is WithdrawalReason.INVALID_WITHDRAWAL
     assert found.message.startswith("spec.name: ")
+
+
+def test_warning_starts_at_half_the_limit() -> None:
+    assert limit_warning(inputs().key, 127) is None
+    assert "dns-api withdrawal archive" in str(limit_warning(inputs().key, 128))

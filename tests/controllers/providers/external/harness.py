@@ -98,7 +98,9 @@ class Harness:
         named = {"nameServers": [str(each) for each in servers]} if servers else {}
         spec = {"provider": PROVIDER, "controllerName": BINDING.controller_name}
         await self.create(
-            ZONE_CLASSES, "external", {**spec, "parameters": {"probeTimeout": "1s", **named, **parameters}}
+            ZONE_CLASSES,
+            "external",
+            {**spec, "parameters": {"probeTimeout": "1s", "unknownTTL": 60, **named, **parameters}},
         )
         zone = {"domainName": DOMAIN, "zoneClassRef": {"name": "external"}, "provider": PROVIDER}
         await self.create(ZONES, "shop", zone)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from controllers.api.group import PROVIDERS, ZONE_CLASSES, ZONES
+from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS, parse_record_withdrawal
 from controllers.core.withdrawal.waiver import spec_digest
 from tests.controllers.probe.reference_servers import blackhole_server, run_reference_server, zone_text
@@ -205,3 +205,19 @@ async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path
         message = await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "Unknown", "Reconciling", "Withdrawn")
         assert message == "Name servers are not queried because the claim is not accepted."
         await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")
+
+
+async def test_ttl_of_deleted_record_set_survives_restart(tmp_path: Path) -> None:
+    async with (
+        run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,
+        Harness(tmp_path) as env,
+    ):
+        await env.zone(one.address)
+        await env.record("gone", "gone", "A", {"addresses": [ADDRESS]}, ttl=7200)
+        await env.wait_for_condition(RECORD_SETS, "gone", "False", "ExternalResourceNotFound")
+        await env.delete(RECORD_SETS, "gone")
+        await env.wait_for_deletion(RECORD_SETS, "gone")
+        await env.restart()
+        await env.withdrawal("old", "gone", ADDRESS)
+        message = "None of 1 servers returned the address; waiting for a second probe after 2026-11-30T14:00:00Z."
+        await env.wait_for_message(RECORD_WITHDRAWALS, "old", "Withdrawn", message)

@@ -93,6 +93,7 @@ class Scenario:
         self.watch = WithdrawalObserver(self.scheduler)
         self.results: tuple[UnitWithdrawalStatus, ...] = ()
         self.history = SnapshotHistory(digest="sha256:new", serial=5, entries={})
+        self.unknown_ttl_s = 0
         self.behind: tuple[str, ...] = ()
         self.view = HostedView(
             key=KEY,
@@ -116,7 +117,7 @@ class Scenario:
         self.scheduler.elapsed_s += after_s
         self.scheduler.answers = (answers[0], answers[1]) if answers else None
         rollout = RolloutStatus(len(SERVERS), 1, 0, self.behind, ())
-        published = PublishedState(header(), self.history, rollout)
+        published = PublishedState(header(), self.history, rollout, None, self.unknown_ttl_s)
         main = self.view.main
         assert main is not None
         self.results = self.watch.observe(self.view, main, published, self.results, self.scheduler.now)
@@ -149,6 +150,18 @@ def test_address_in_snapshot_overrides_clean_answers() -> None:
     assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("False", "StillPublished")
     scenario.publish(www("192.0.2.7"))
     assert scenario.observe(NXDOMAIN, NXDOMAIN) == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=899) == ("Unknown", "Reconciling")
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=1) == ("True", "Verified")
+
+
+@pytest.mark.parametrize("hidden_wildcard", [False, True])
+def test_wait_covers_unknown_history_and_hidden_wildcards(hidden_wildcard: bool) -> None:
+    scenario = Scenario()
+    if hidden_wildcard:
+        scenario.publish(www("192.0.2.7"), www(ADDRESS, ttl=900).model_copy(update={"name": "*"}))
+    else:
+        scenario.unknown_ttl_s = 900
+    scenario.observe(NXDOMAIN, NXDOMAIN)
     assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=899) == ("Unknown", "Reconciling")
     assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=1) == ("True", "Verified")
 

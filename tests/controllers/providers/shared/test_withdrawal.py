@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.api.record_withdrawal import ClassBinding, UnitWithdrawal, UnitWithdrawalStatus
+from controllers.providers.shared.ttl_history import MAX_ADDRESSES, TtlHistory
 from controllers.providers.shared.withdrawal import (
     Evidence,
     ServerObservation,
@@ -95,8 +96,8 @@ def test_verification_requires_two_clean_probes_60_seconds_apart() -> None:
     assert scenario.observe(CLEAN, after_s=10).withdrawn == ("True", "Verified")
 
 
-@pytest.mark.parametrize(("seen_s", "wait_s"), [(0, 60), (30, 60), (600, 600), (3600, 3600), (86_400, 3600)])
-def test_wait_is_last_seen_ttl_clamped_to_bounds(seen_s: int, wait_s: int) -> None:
+@pytest.mark.parametrize(("seen_s", "wait_s"), [(0, 60), (30, 60), (600, 600), (3600, 3600), (86_400, 86_400)])
+def test_wait_is_the_ttl_but_at_least_a_minute(seen_s: int, wait_s: int) -> None:
     scenario = Scenario().observe(serving(seen_s))
     assert (scenario.withdrawn, scenario.ready) == (("False", "StillPublished"), ("False", "NotWithdrawn"))
     scenario.observe(CLEAN)
@@ -297,10 +298,10 @@ def test_verification_matches_reference_model(probes: list[tuple[Any, float]]) -
         ended = scenario.now
         proven = False
         if answers and any(answer.serves_address for answer in answers):
-            since, ttl_s = None, max(answer.ttl_s or 0 for answer in answers)
+            since, ttl_s = None, max(ttl_s, *(answer.ttl_s or 0 for answer in answers))
         elif answers is CLEAN:
             since = since or ended
-            proven = (started - since).total_seconds() >= min(max(ttl_s, 60), 3600)
+            proven = (started - since).total_seconds() >= max(ttl_s, 60)
         assert (scenario.withdrawn == ("True", "Verified")) == proven
         assert (scenario.ready == ("True", "Withdrawn")) == proven
 
@@ -327,3 +328,17 @@ def test_reported_deadline_ignores_backward_clock_step_during_probe() -> None:
     found = build_withdrawal_status(ITEM, None, CLASS, observation, started)
     withdrawn = next(each for each in found.conditions if each.type == "Withdrawn")
     assert "after 2026-11-30T12:01:00Z" in withdrawn.message
+
+
+def test_ttl_survives_zone_class_change() -> None:
+    scenario = Scenario().observe(serving(600))
+    scenario.zone_class = ClassBinding(uid="class", generation=2)
+    assert scenario.observe(CLEAN).observe(CLEAN, after_s=590).withdrawn == ("Unknown", "Reconciling")
+
+
+def test_ttl_history_is_bounded_without_shortening_any_wait() -> None:
+    now, ttls_s = Scenario().now, {f"192.0.2.{number}": 100 + number for number in range(200)}
+    history = TtlHistory().retire(ttls_s.items(), now)
+    assert len(history.expiries) == MAX_ADDRESSES + 1
+    assert all(history.remaining_s(address, now) >= ttl_s for address, ttl_s in ttls_s.items())
+    assert not history.retire((), now + timedelta(hours=1)).expiries

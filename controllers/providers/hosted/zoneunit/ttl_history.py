@@ -1,0 +1,60 @@
+"""The TTL history of a hosted zone. It is an annotation of the manifest, so it is committed with each snapshot."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
+from ipaddress import ip_address
+from typing import Final
+
+from pydantic import ValidationError
+
+from controllers.api.group import GROUP
+from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, SnapshotLayout
+from controllers.providers.hosted.zoneunit.view import ManifestObject
+from controllers.providers.shared.ttl_history import ANY_ADDRESS, RESOLVING_TYPES, TtlHistory
+from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec
+
+TTL_HISTORY: Final = f"{GROUP}/ttl-history"
+
+
+def read_ttl_history(manifest: ManifestObject | None, now: datetime) -> TtlHistory:
+    """Return the stored history, or one that starts now if it is missing or invalid."""
+    try:
+        return TtlHistory.model_validate_json(manifest.meta.annotations.get(TTL_HISTORY, "") if manifest else "")
+    except ValidationError:
+        return TtlHistory(since_s=int(now.timestamp()))
+
+
+def build_annotations(
+    manifest: ManifestObject | None,
+    published: SnapshotEntries | None,
+    layout: SnapshotLayout,
+    now: datetime,
+    *,
+    restored: bool,
+) -> dict[str, str]:
+    """Return the manifest's annotations once `layout` replaces `published`, which is None if unknown."""
+    history = read_ttl_history(manifest, now)
+    if published is None or restored:  # Addresses may have been served without being recorded.
+        history = TtlHistory(since_s=int(now.timestamp()), expiries=history.expiries)
+    history = history.retire(_replaced(manifest.spec if manifest else None, published or {}, layout), now)
+    return {**(manifest.meta.annotations if manifest else {}), TTL_HISTORY: history.model_dump_json(by_alias=True)}
+
+
+def _replaced(
+    spec: HostedZoneSpec | None, published: SnapshotEntries, layout: SnapshotLayout
+) -> Iterator[tuple[str, int]]:
+    for key, entry in published.items():
+        if (new := layout.entries.get(key)) is not entry and new != entry and key.type in RESOLVING_TYPES:
+            # An alias can lead to any address.
+            yield from ((address, entry.record.ttl) for address in record_addresses(entry.record) or (ANY_ADDRESS,))
+    if spec is not None and spec.soa is not None:
+        for server in spec.name_servers:
+            if server not in layout.header.name_servers or spec.soa.ttl != layout.header.soa.ttl:
+                yield from ((ANY_ADDRESS, spec.soa.ttl) for _ in server.addresses)
+
+
+def record_addresses(record: HostedRecordSet) -> frozenset[str]:
+    texts = record.a.addresses if record.a is not None else record.aaaa.addresses if record.aaaa is not None else ()
+    return frozenset(str(ip_address(text)) for text in texts)

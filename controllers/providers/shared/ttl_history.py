@@ -1,0 +1,62 @@
+"""A bounded record of how long resolvers may still cache the addresses that a zone used to serve."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from datetime import datetime
+from typing import Annotated, Final, NamedTuple
+
+from pydantic import Field
+
+from zonemodel.model import Model
+from zonemodel.records import MAX_TTL_S, RecordType
+
+ANY_ADDRESS: Final = "*"
+RESOLVING_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.DNAME})
+MAX_ADDRESSES: Final = 64
+ROLLOUT_MARGIN_S: Final = 300
+"""How long a name server is assumed to keep serving a record after it was replaced."""
+DEFAULT_UNKNOWN_TTL_S: Final = 3600
+
+UnknownTTL = Annotated[
+    int,
+    Field(
+        alias="unknownTTL",
+        ge=0,
+        le=MAX_TTL_S,
+        description="TTL in seconds that a RecordWithdrawal assumes for records that dns-api did not see. Defaults to 3600.",
+    ),
+]
+
+
+class Expiry(NamedTuple):
+    ttl_s: int = 0
+    until_s: int = 0
+
+    def merge(self, other: Expiry) -> Expiry:
+        return Expiry(max(self.ttl_s, other.ttl_s), max(self.until_s, other.until_s))
+
+
+class TtlHistory(Model):
+    """The cache expiry of each replaced address, recorded from `since_s` on. Times are Unix times."""
+
+    since_s: int = 0
+    expiries: dict[str, Expiry] = Field(default_factory=dict)
+
+    def retire(self, replaced: Iterable[tuple[str, int]], now: datetime) -> TtlHistory:
+        """Add (address, TTL) pairs that are no longer served. Entries over the limit are merged into ANY_ADDRESS."""
+        now_s = int(now.timestamp())
+        expiries = {address: each for address, each in self.expiries.items() if each.until_s > now_s}
+        for address, ttl_s in replaced:
+            expiries[address] = Expiry(ttl_s, now_s + ttl_s + ROLLOUT_MARGIN_S).merge(expiries.get(address, Expiry()))
+        for address in sorted(expiries.keys() - {ANY_ADDRESS}, key=lambda each: expiries[each].until_s)[
+            :-MAX_ADDRESSES
+        ]:
+            expiries[ANY_ADDRESS] = expiries.pop(address).merge(expiries.get(ANY_ADDRESS, Expiry()))
+        return TtlHistory(since_s=self.since_s, expiries=expiries)
+
+    def remaining_s(self, address: str, now: datetime, unknown_ttl_s: int = 0) -> int:
+        """Return how long an address may stay cached. One without an entry may have been served until `since_s`."""
+        unknown = Expiry(unknown_ttl_s, self.since_s + unknown_ttl_s)
+        expiries = (self.expiries.get(address, unknown), self.expiries.get(ANY_ADDRESS, Expiry()))
+        return max(0, *(min(each.ttl_s, each.until_s - int(now.timestamp())) for each in expiries))
