@@ -49,6 +49,7 @@ nav:
     - guides/change-guard.md
     - guides/ownership.md
     - guides/withdrawals.md
+    - guides/import.md
     - guides/migrate-from-external-dns.md
   - Operate:
     - guides/gitops.md

@@ -221,8 +221,8 @@ def verify_command(
 
     Exit codes: 0 all answers match; 1 an answer differs or is missing; 2 usage error.
     """
-    servers = tuple(_parse_server_option(each, "--server") for each in server or ())
-    resolvers = [_parse_server_option(each, "--resolver") for each in resolver or ()]
+    servers = tuple(parse_server_option(each, "--server") for each in server or ())
+    resolvers = [parse_server_option(each, "--resolver") for each in resolver or ()]
     if names := [str(each) for each in resolvers if isinstance(each, ServerName)]:
         raise typer.BadParameter(f"must be an IP address, got {names[0]!r}", param_hint="--resolver")
     connection = connect(kubeconfig, context)
@@ -230,7 +230,7 @@ def verify_command(
     request = VerifyRequest(zone, namespace or connection.namespace, servers, addresses, timeout, system_namespace)
 
     async def work(client: Client) -> int:
-        comparison = await _verify(client, request)
+        comparison = await verify_zone(client, request)
         for warning in comparison.warnings:
             typer.echo(f"warning: {warning}", err=True)
         if output is OutputFormat.JSON:
@@ -244,14 +244,14 @@ def verify_command(
     run_with_client(connection, work)
 
 
-def _parse_server_option(text: str, option: str) -> Address | ServerName:
+def parse_server_option(text: str, option: str) -> Address | ServerName:
     try:
         return parse_server(text)
     except ValueError as error:
         raise typer.BadParameter(str(error), param_hint=option) from error
 
 
-async def _verify(client: Client, request: VerifyRequest) -> Comparison:
+async def verify_zone(client: Client, request: VerifyRequest) -> Comparison:
     zone = await _get_zone(client, request)
     all_claims = await _list_record_sets(client, zone)
     claims = [claim for claim in all_claims if _has_body(claim)]

@@ -37,7 +37,7 @@ class Source(Model):
 
 
 class SOATimers(Model):
-    """SOA timer values (RFC 1035 section 3.3.13)."""
+    """SOA timer values (RFC 1035 section 3.3.13) and related apex settings."""
 
     refresh: Annotated[
         int, Field(ge=1, le=MAX_TTL_S, description="Interval in seconds at which secondaries check for changes.")
@@ -48,9 +48,17 @@ class SOATimers(Model):
     expire: Annotated[
         int, Field(ge=1, le=MAX_TTL_S, description="Seconds after which an unrefreshed secondary stops answering.")
     ] = 1209600
-    ttl: Annotated[
-        int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds of the SOA record and of the apex NS set.")
-    ] = 3600
+    ttl: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds of the SOA record.")] = 3600
+    ns_ttl: Annotated[
+        int | None,
+        Field(alias="nsTTL", ge=0, le=MAX_TTL_S, description="TTL in seconds of the apex NS set. Defaults to ttl."),
+    ] = None
+    min_serial: Annotated[
+        int | None,
+        Field(
+            ge=0, le=2**32 - 1, description="Lowest serial to publish (RFC 1982). Set it above a previous primary's."
+        ),
+    ] = None
 
 
 class SOA(SOATimers):

@@ -134,7 +134,8 @@ def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
     yield apex_soa(snapshot)
     if snapshot.name_servers:
         names = tuple(sorted(to_wire(server.name) for server in snapshot.name_servers))
-        yield RRset(to_wire(snapshot.domain_name), RecordType.NS.code, snapshot.soa.ttl, names)
+        ttl_s = snapshot.soa.ttl if snapshot.soa.ns_ttl is None else snapshot.soa.ns_ttl
+        yield RRset(to_wire(snapshot.domain_name), RecordType.NS.code, ttl_s, names)
     synthesized = name_server_addresses(snapshot)
     for record_set in snapshot.record_sets:
         synthesized.pop((record_set.name, record_set.type), None)

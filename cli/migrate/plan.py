@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from cli.zone.builder import ImportedRecordSet, ImportTarget, Manifest, build_record_set
+from cli.zone.builder import ImportTarget, Manifest, build_record_set
 from controllers.api.endpoint import ADOPTION_ANNOTATION
 from controllers.api.group import API_VERSION
 from controllers.registry import REGISTRATIONS
@@ -220,8 +220,7 @@ def _build_record_set(
         return str(error)
     if problem := _validate_record_set(owner, record_type, fields):
         return problem
-    record_set = ImportedRecordSet(owner, record_type, rrset.ttl_s, fields, len(rrset.rdatas), resplit=False)
-    manifest = build_record_set(record_set, options.target)
+    manifest = build_record_set(owner, record_type, {"ttl": rrset.ttl_s, record_type.field: fields}, options.target)
     provider = _PROVIDERS.get(options.target.provider.name)
     if provider and provider.record_adoption:
         manifest["spec"]["adoption"] = dict(provider.record_adoption)

@@ -129,18 +129,22 @@ class ApexError(ValueError):
 class Apex:
     """A zone's serial, and its SOA and apex NS records as hosted ZoneClass parameters."""
 
-    serial: int
+    serial: int | None
     parameters: Mapping[str, Any]
 
 
 def read_apex(zone: ZoneData) -> Apex:
     rrsets = {(rrset.owner, rrset.rdtype): rrset for rrset in zone.rrsets}
-    soa = rrsets[zone.origin, _SOA]
+    servers = rrsets.get((zone.origin, RecordType.NS.code))
+    name_servers = [_name_server_entry(wire, rrsets) for wire in sorted(servers.rdatas if servers else ())]
+    soa = rrsets.get((zone.origin, _SOA))
+    ns_ttl = {"nsTTL": servers.ttl_s} if servers and (soa is None or soa.ttl_s != servers.ttl_s) else {}
+    if soa is None:
+        return Apex(None, {"nameServers": name_servers, "soa": ns_ttl})
     values = cast(
         dns.rdtypes.ANY.SOA.SOA,
         dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.SOA, soa.rdatas[0], 0, len(soa.rdatas[0])),
     )
-    servers = rrsets.get((zone.origin, RecordType.NS.code))
     soa_parameters = {
         "mname": name_text(values.mname.to_wire() or b""),
         "rname": name_text(values.rname.to_wire() or b""),
@@ -148,13 +152,10 @@ def read_apex(zone: ZoneData) -> Apex:
         "retry": values.retry,
         "expire": values.expire,
         "ttl": soa.ttl_s,
+        **ns_ttl,
+        "minSerial": (values.serial + 1) % 2**32,
     }
-    found = () if servers is None else sorted(servers.rdatas)
-    parameters = {
-        "nameServers": [_name_server_entry(wire, rrsets) for wire in found],
-        "soa": soa_parameters,
-        "negativeTTL": values.minimum,
-    }
+    parameters = {"nameServers": name_servers, "soa": soa_parameters, "negativeTTL": values.minimum}
     return Apex(values.serial, parameters)
 
 
@@ -205,18 +206,6 @@ class ImportTarget:
     with_class: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class ImportedRecordSet:
-    """An importable record set. `resplit` means that its TXT strings will be split at different boundaries."""
-
-    owner: OwnerName
-    type: RecordType
-    ttl_s: int
-    fields: Mapping[str, Any]
-    record_count: int
-    resplit: bool
-
-
 def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iterator[Manifest]:
     """Yield the ZoneClass, if requested, and the Zone. Raises ZoneImportError."""
     if target.with_class:
@@ -250,16 +239,18 @@ def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifes
     return {"apiVersion": API_VERSION, "kind": "ZoneClass", "metadata": metadata, "spec": spec}
 
 
-def build_record_set(record_set: ImportedRecordSet, target: ImportTarget) -> Manifest:
+def build_record_set(
+    owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any], target: ImportTarget
+) -> Manifest:
+    """Build a RecordSet with the spec `fields` that are not None."""
     spec = {
         "zoneRef": {"name": target.zone_name},
         "provider": target.provider.dump(),
-        "type": record_set.type.value,
-        "name": record_set.owner,
-        "ttl": record_set.ttl_s,
-        record_set.type.field: record_set.fields,
+        "type": record_type.value,
+        "name": owner,
+        **{key: value for key, value in fields.items() if value is not None},
     }
-    name = record_set_object_name(target.zone_name, record_set.owner, record_set.type)
+    name = record_set_object_name(target.zone_name, owner, record_type)
     return {"apiVersion": API_VERSION, "kind": "RecordSet", "metadata": _metadata(name, target.namespace), "spec": spec}
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -12,16 +14,24 @@ from typing import Annotated, Any, Final
 import typer
 
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
+from cli.flags import parse_duration, with_option_groups
+from cli.ownership.command import CLOUDFLARE_TOKEN_ENV, CLOUDFLARE_URL_ENV
+from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
+from cli.zone.apply import apply_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests, zone_ref_key
+from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef
 from kube.client import Client
 from kube.errors import NotFound, ResourceNotServed
 from kube.objects import ResourceRef
-from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, read_zone_file
+from ownership.errors import BackendError
+from zonemodel.name import validate_domain_name
+from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,14 +88,17 @@ def _type_meta(ref: ResourceRef) -> dict[str, str]:
 
 HOSTED_PROVIDER: Final = "hosted.dns.appthrust.io/v1alpha1"
 
+QUERY_TIMEOUT_S: Final = 5
+TRANSFER_TIMEOUT_S: Final = 30
+
 EXIT_ERROR: Final = 1
 EXIT_SKIPPED: Final = 3
 
 _IMPORT_HELP: Final = (
-    "Convert a zone file (RFC 1035) to Zone and RecordSet manifests.\n\n"
+    "Convert a zone file, an octoDNS file or a live zone to Zone and RecordSet manifests.\n\n"
     "Unsupported records are skipped and listed on standard error. The SOA and apex NS records are configured in the ZoneClass, "
     "so they are printed as ZoneClass parameters, on standard error and in a YAML comment.\n\n"
-    "Exit codes: 0 success; 1 invalid file or zone; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
+    "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
 )
 _EXPORT_HELP: Final = (
     "Export a Zone and its RecordSets as a zone file (RFC 1035).\n\n"
@@ -105,7 +118,7 @@ def register(app: typer.Typer) -> None:
 def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     """Build the command group. `export` calls `read_objects` when no manifest files are given."""
     commands = typer.Typer(name="zone", help="Import and export zone files.", no_args_is_help=True)
-    commands.command("import", help=_IMPORT_HELP)(import_command)
+    commands.command("import", help=_IMPORT_HELP)(with_option_groups(import_command))
 
     @commands.command("export", help=_EXPORT_HELP)
     def export_command(
@@ -145,17 +158,99 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     return commands
 
 
+@dataclass(frozen=True, slots=True)
+class SourceFlags:
+    file: Annotated[Path | None, typer.Argument(help="Zone file, or octoDNS file (.yaml or .yml).", metavar="FILE")] = (
+        None
+    )
+    origin: Annotated[
+        str | None, typer.Option(help="Zone origin. Default: the owner of the SOA record, or the octoDNS file's name.")
+    ] = None
+    axfr: Annotated[
+        str | None, typer.Option(metavar="HOST[:PORT]", help="Transfer the zone --origin from this server.")
+    ] = None
+    tsig_keys: Annotated[Path | None, typer.Option(help="File with the TSIG key for the transfer.")] = None
+    tsig_key: Annotated[str | None, typer.Option(help="TSIG key name, if the file contains several keys.")] = None
+    route53: Annotated[
+        str | None, typer.Option(metavar="ZONE_ID", help="Read a Route 53 zone with the default AWS credentials.")
+    ] = None
+    cloudflare: Annotated[
+        str | None, typer.Option(metavar="ZONE_ID", help=f"Read a Cloudflare zone with ${CLOUDFLARE_TOKEN_ENV}.")
+    ] = None
+
+    @property
+    def label(self) -> str:
+        return self.file.name if self.file else str(self.axfr or self.route53 or self.cloudflare)
+
+    def read(self) -> SourceZone:
+        if sum(map(bool, (self.file, self.axfr, self.route53, self.cloudflare))) != 1:
+            raise typer.BadParameter("specify exactly one of FILE, --axfr, --route53 and --cloudflare")
+        if (self.tsig_keys and not self.axfr) or (self.tsig_key and not self.tsig_keys):
+            raise typer.BadParameter("a signed transfer requires --axfr and --tsig-keys")
+        if self.file:
+            read = read_octodns if self.file.suffix in (".yaml", ".yml") else read_master_file
+            return read(self.file, self.origin)
+        if self.axfr:
+            domain = (self.origin or "").lower().removesuffix(".")
+            if not domain or validate_domain_name(domain):
+                raise typer.BadParameter("--axfr requires the zone's domain name", param_hint="--origin")
+            server, key = resolve_server(self.axfr, Transport.TCP), read_tsig_key(self.tsig_keys, self.tsig_key)
+            text = transfer_zone(domain, server, key, TRANSFER_TIMEOUT_S)
+            return SourceZone.from_zone(parse_zone_text(text, domain, self.axfr))
+        if self.origin:
+            raise typer.BadParameter("cannot be combined with a zone ID", param_hint="--origin")
+        return asyncio.run(_read_route53(self.route53) if self.route53 else _read_cloudflare(str(self.cloudflare)))
+
+
+async def _read_route53(zone_id: str) -> SourceZone:
+    # Imported lazily because provider SDKs are optional.
+    from controllers.providers.route53.ownership_backend import open_route53_backend
+
+    async with open_route53_backend(zone_id) as backend:
+        return from_route53(backend.zone, zone_id.rpartition("/")[2], await backend.list_all_records())
+
+
+async def _read_cloudflare(zone_id: str) -> SourceZone:
+    from controllers.providers.cloudflare.ownership_backend import open_cloudflare_backend
+
+    if not (token := os.environ.get(CLOUDFLARE_TOKEN_ENV)):
+        raise typer.BadParameter(f"${CLOUDFLARE_TOKEN_ENV} must be set", param_hint="--cloudflare")
+    async with open_cloudflare_backend(zone_id, token, os.environ.get(CLOUDFLARE_URL_ENV)) as backend:
+        return from_cloudflare(backend.zone, zone_id, await backend.list_all_records())
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyFlags:
+    apply: Annotated[
+        bool, typer.Option("--apply", help="Apply the manifests, wait for them and compare the DNS answers.")
+    ] = False
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long --apply waits.")] = "5m"
+    verify_server: Annotated[
+        list[str] | None, typer.Option(metavar="HOST[:PORT]", help="Name server that --apply queries. Repeatable.")
+    ] = None
+    system_namespace: SystemNamespaceOption = "dns-api-system"
+    kubeconfig: KubeconfigOption = None
+    context: ContextOption = None
+
+
 def import_command(
-    file: Annotated[Path, typer.Argument(help="Zone file to import.", metavar="FILE")],
-    origin: Annotated[str | None, typer.Option(help="Zone origin. Default: the owner name of the SOA record.")] = None,
-    zone_class: Annotated[str, typer.Option(help="Name of the ZoneClass to reference.")] = "hosted",
+    source: SourceFlags,
+    flags: ApplyFlags,
+    zone_class: Annotated[
+        str | None, typer.Option(help="Name of the ZoneClass. Default: the provider's short name, such as hosted.")
+    ] = None,
     zone_class_namespace: Annotated[str | None, typer.Option(help="Namespace of the ZoneClass.")] = None,
     with_zone_class: Annotated[
         bool, typer.Option("--with-zone-class", help="Also generate a hosted ZoneClass from the SOA and NS records.")
     ] = False,
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
     name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None,
-    provider: Annotated[str, typer.Option(help="Provider and version.", metavar="NAME/VERSION")] = HOSTED_PROVIDER,
+    provider: Annotated[
+        str | None,
+        typer.Option(
+            help="Provider and version. Default: that of a cloud source, otherwise hosted.", metavar="NAME/VERSION"
+        ),
+    ] = None,
     output_format: Annotated[
         ManifestFormat, typer.Option("--format", "-o", help="Output format.")
     ] = ManifestFormat.YAML,
@@ -166,27 +261,36 @@ def import_command(
     ] = False,
 ) -> None:
     with _exit_on_error():
-        zone = read_zone_file(file, origin)
+        zone = source.read()
+        provider_ref = parse_provider_ref(provider or HOSTED_PROVIDER, HOSTED_PROVIDER)
+        if provider is None and zone.provider and zone.zone_id:
+            provider_ref = zone.provider.binding.provider
+        zone_class = zone_class or provider_ref.name.partition(".")[0]
         zone_name = name or zone_object_name(zone_domain(zone))
         target = ImportTarget(
             parse_object_name(zone_name, "--name"),
             namespace,
             NamespacedRef(namespace=zone_class_namespace, name=parse_object_name(zone_class, "--zone-class")),
-            parse_provider_ref(provider, HOSTED_PROVIDER),
+            provider_ref,
             with_zone_class,
         )
         result = import_zone(zone, target, limit)
-        for line in (*zone.warnings, *format_apex(result, target.zone_class), *format_report(result)):
+        for line in (*format_apex(result, target.zone_class), *format_report(result)):
             typer.echo(line, err=True)
         if strict and not result.is_exact:
             typer.echo("no manifests written because of --strict", err=True)
             raise typer.Exit(EXIT_SKIPPED)
-        _write(
-            dump_manifests(
-                result.manifests, output_format, format_header_comment(result, file.name, target.zone_class)
-            ),
-            output,
+        if output or not flags.apply:
+            comment = format_header_comment(result, source.label, target.zone_class)
+            _write(dump_manifests(result.manifests, output_format, comment), output)
+    if flags.apply:
+        timeout_s = parse_duration(flags.timeout, "--timeout")
+        servers = tuple(parse_server_option(each, "--verify-server") for each in flags.verify_server or ())
+        connection = connect(flags.kubeconfig, flags.context)
+        request = VerifyRequest(
+            zone_name, namespace or connection.namespace, servers, (), QUERY_TIMEOUT_S, flags.system_namespace
         )
+        run_with_client(connection, lambda client: apply_import(client, result, request, timeout_s))
     raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
 
 
@@ -209,6 +313,6 @@ def _write(text: str, output: Path | None) -> None:
 def _exit_on_error() -> Iterator[None]:
     try:
         yield
-    except (ZoneFileError, ZoneImportError, ManifestError, ZoneExportError) as error:
+    except (ZoneFileError, ZoneImportError, ManifestError, ZoneExportError, QueryError, BackendError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(EXIT_ERROR) from error

@@ -5,7 +5,7 @@ from pathlib import Path
 from typer.testing import CliRunner
 
 from cli.zone.builder import ImportTarget
-from cli.zone.command import EXIT_SKIPPED, build_zone_app, read_zone_objects
+from cli.zone.command import build_zone_app, read_zone_objects
 from cli.zone.exporter import ExportOptions, export_zone
 from cli.zone.importer import import_zone
 from cli.zone.manifests import load_manifests
@@ -38,12 +38,12 @@ def test_hosted_example_survives_export_and_import() -> None:
     assert import_zone(zone, target).is_exact
 
 
-def test_zone_file_example_skips_only_its_srv_record() -> None:
+def test_zone_file_example_imports_completely() -> None:
     path = EXAMPLES / "zonefile" / "example.org.zone"
     assert read_zone_file(path, None).warnings == ()
     result = CliRunner().invoke(build_zone_app(read_zone_objects), ["import", str(path)])
-    assert result.exit_code == EXIT_SKIPPED
-    assert "example.org: 7 record sets imported\nskipped: 1 record set\n" in result.stderr
+    assert result.exit_code == 0
+    assert "example.org: 8 record sets imported\n" in result.stderr
 
 
 def test_hosted_example_passes_admission() -> None:

@@ -117,7 +117,7 @@ def assert_round_trip(path: Path) -> None:
     reexported = export_zone(found.manifests, ExportOptions(serial=found.apex.serial), 0)
     assert reexported.skipped == ()
     reported = {(_owner(each.name, original.origin), each.type) for each in found.skipped}
-    reported |= {(_owner(each.name, original.origin), "TXT") for each in found.resplit}
+    reported |= {(_owner(each.name, original.origin), each.type) for each in found.changed}
     assert _without(reported, reexported.zone) == _without(reported, original)
 
 

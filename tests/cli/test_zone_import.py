@@ -13,7 +13,8 @@ from typer.testing import CliRunner, Result
 
 from cli.zone.builder import ImportTarget
 from cli.zone.command import build_zone_app, read_zone_objects
-from cli.zone.importer import SkipReason, ZoneImport, import_zone
+from cli.zone.importer import ZoneImport, import_zone
+from cli.zone.sources import SkipReason
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
@@ -117,6 +118,7 @@ def test_soa_and_apex_ns_are_printed_as_zone_class_parameters() -> None:
             "retry": 900,
             "expire": 1209600,
             "ttl": 3600,
+            "minSerial": 2030010101,
         },
         "negativeTTL": 60,
     }
@@ -165,10 +167,6 @@ def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
     zone = read_zone_file(ZONES / "odd.zone", None)
     found = import_zone(zone, TARGET)
     assert reasons(found) == {
-        ("_sip._tcp", "SRV"): SkipReason.TYPE,
-        ("child", "DS"): SkipReason.TYPE,
-        ("old", "DNAME"): SkipReason.TYPE,
-        ("signed", "TYPE65280"): SkipReason.TYPE,
         ("child", "TXT"): SkipReason.OCCLUDED,
         ("hidden.child", "A"): SkipReason.OCCLUDED,
         ("deeper.hidden.child", "NS"): SkipReason.OCCLUDED,
@@ -177,40 +175,23 @@ def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
         ("sub.*", "TXT"): SkipReason.NAME,
         ("dotted\\.label", "TXT"): SkipReason.NAME,
         ("*.wild", "NS"): SkipReason.WILDCARD_DELEGATION,
-        ("both", "CNAME"): SkipReason.CNAME_COEXISTENCE,
+        ("both", "CNAME"): SkipReason.CONFLICT,
+        ("signed", "CNAME"): SkipReason.CONFLICT,
         ("zero", "A"): SkipReason.TTL,
-        ("latin", "TXT"): SkipReason.TEXT,
-        ("tab", "TXT"): SkipReason.TEXT,
-        ("empty", "TXT"): SkipReason.TEXT,
-        ("mail", "MX"): SkipReason.VALUE,
-        ("null", "MX"): SkipReason.VALUE,
-        ("caa", "CAA"): SkipReason.VALUE,
-        ("novalue", "CAA"): SkipReason.VALUE,
     }
-    imported_keys = {(spec["name"], spec["type"]) for spec in specs(found)}
-    expected = {
-        ("kept", "A"),
-        ("child", "NS"),
-        ("ns.child", "A"),
-        ("both", "A"),
-        ("signed", "CNAME"),
-        ("joined", "TXT"),
-    }
-    assert imported_keys == expected
     apex_sets = 2
-    assert len(zone.rrsets) == len(imported_keys) + len(found.skipped) + apex_sets
+    assert len(zone.rrsets) == len(found.record_sets) + len(found.skipped) + apex_sets
 
 
 def test_skipped_records_are_listed_and_exit_with_code_3() -> None:
     result = run(ZONES / "odd.zone")
     assert result.exit_code == 3
-    assert "skipped: _sip._tcp SRV (1 record): unsupported record type; must be one of" in result.stderr
-    assert "skipped: under.old A (1 record): occluded by a delegation or DNAME" in result.stderr
+    assert "skipped: under.old A: occluded by a delegation or DNAME" in result.stderr
     assert "below the DNAME of old.odd.example" in result.stderr
-    assert "odd.example: 6 record sets imported\nskipped: 21 record sets\n" in result.stderr
-    assert f"        4  {SkipReason.TYPE}\n" in result.stderr
-    assert f"#         4  {SkipReason.TYPE}\n" in result.stdout
-    assert len(documents(result)) == 7
+    assert "odd.example: 16 record sets imported\nskipped: 11 record sets\n" in result.stderr
+    assert f"        4  {SkipReason.OCCLUDED}\n" in result.stderr
+    assert f"#         4  {SkipReason.OCCLUDED}\n" in result.stdout
+    assert len(documents(result)) == 17
 
 
 def test_apex_cname_is_skipped() -> None:
@@ -219,21 +200,72 @@ def test_apex_cname_is_skipped() -> None:
     }
 
 
-def test_changed_txt_string_boundaries_are_reported() -> None:
-    found = imported('a TXT "one" "two"\nb TXT "plain"\n')
-    assert [spec["txt"]["values"] for spec in specs(found)] == [["onetwo"], ["plain"]]
-    assert [each.name for each in found.resplit] == ["a"]
-    assert not found.is_exact
+def test_txt_string_boundaries_are_kept() -> None:
+    found = imported('a TXT "one" "two"\n')
+    assert specs(found)[0]["rdata"] == ['"one" "two"']
+    assert found.is_exact
 
 
-def test_txt_over_4000_bytes_is_skipped() -> None:
-    def text(octets: int) -> str:
-        return " ".join('"' + "x" * min(255, octets - at) + '"' for at in range(0, octets, 255))
+def import_text(path: Path, text: str, provider: str) -> tuple[dict[str, Any], str]:
+    """Return the specs by name and type, and the report."""
+    path.write_text(text)
+    result = run(path, "--provider", f"{provider}.dns.appthrust.io/v1alpha1")
+    assert result.exit_code == (3 if "skipped" in result.stderr else 0), result.output
+    return {"{name} {type}".format(**each["spec"]): each["spec"] for each in documents(result)[1:]}, result.stderr
 
-    found = imported(f"a TXT {text(4000)}\nb TXT {text(4001)}\n")
-    assert [spec["name"] for spec in specs(found)] == ["a"]
-    assert reasons(found) == {("b", "TXT"): SkipReason.TEXT}
-    assert found.resplit == ()
+
+def test_cloudflare_rules_are_applied(tmp_path: Path) -> None:
+    body = 'www 1 A 192.0.2.1\n@ 1 CNAME lb.example.net.\n@ 5 MX 0 .\nt TXT "a" "b"\nh HINFO a b\n'
+    found, report = import_text(tmp_path / "z", HEAD + body, "cloudflare")
+    assert list(found) == ["www A", "@ CNAME", "@ MX", "t TXT"]
+    assert (found["www A"].get("ttl"), found["www A"]["options"]) == (None, {"ttl": "Auto"})
+    assert "changed: @ MX: TTL 5 becomes 60" in report
+    assert "changed: t TXT: strings will be split" in report
+    assert "skipped: h HINFO: unsupported record type" in report
+
+
+@pytest.mark.parametrize(
+    ("provider", "expected"), [("hosted", ["@ A", "@ AAAA"]), ("cloudflare", ["@ CNAME"]), ("route53", [])]
+)
+def test_alias_is_mapped_to_the_provider(tmp_path: Path, provider: str, expected: list[str]) -> None:
+    found, report = import_text(tmp_path / "z", HEAD + "@ 120 IN ALIAS lb\n", provider)
+    assert list(found) == expected
+    assert all(each["ttl"] == 120 and "lb.t.example" in str(each) for each in found.values())
+    assert (SkipReason.ALIAS in report) == (not expected)
+
+
+@pytest.mark.parametrize("line", ["a A x", "a MX 10", "a", "a CH TXT x", "a URL ( x\n y )", "a ALIAS", "a ALIAS b..c"])
+def test_unreadable_record_does_not_affect_the_next(tmp_path: Path, line: str) -> None:
+    found, report = import_text(tmp_path / "z", f"{HEAD}{line}\n  A 192.0.2.1\n", "hosted")
+    assert list(found) == ["a A"]
+    assert "skipped: 1 record set\n" in report
+
+
+def test_octodns_file_matches_the_equivalent_zone_file(tmp_path: Path) -> None:
+    text = r"""
+'':
+- {type: MX, values: [{preference: 1, exchange: a.test.}, {priority: 2, value: b.test.}]}
+- {type: CAA, value: {tag: issue, value: ca.test}}
+- {type: HTTPS, value: {svcpriority: 1, targetname: ., svcparams: {alpn: [h2, h3], no-default-alpn: null}}}
+- {type: ALIAS, value: lb.test., octodns: {cloudflare: {proxied: true}}}
+010: {type: TXT, ttl: 60, value: a\; b}
+no: {type: SRV, value: {priority: 1, weight: 2, port: 3, target: a.test.}}
+geo: {type: A, value: 192.0.2.1, dynamic: {}}
+bad: [{type: SRV, value: {}}, 1]
+"""
+    body = """$TTL 3600
+@ MX 1 a.test.
+@ MX 2 b.test.
+@ CAA 0 issue ca.test
+@ HTTPS 1 . alpn=h2,h3 no-default-alpn
+@ ALIAS lb.test.
+010 60 TXT "a; b"
+no SRV 1 2 3 a.test.
+"""
+    found, report = import_text(tmp_path / "t.example.yaml", text, "hosted")
+    assert found == import_text(tmp_path / "z", HEAD + body, "hosted")[0]
+    assert "7 record sets imported\nskipped: 3 record sets" in report
+    assert "changed: @ A: no longer proxied" in report
 
 
 def test_glue_records_are_imported() -> None:
@@ -250,7 +282,7 @@ def test_glue_records_are_imported() -> None:
 def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
     found = imported("c A 192.0.2.1\nb A 192.0.2.1\na SRV 1 1 1 x\na A 192.0.2.1\n", limit=2)
     assert [spec["name"] for spec in specs(found)] == ["c", "b"]
-    assert found.over_limit == 1
+    assert found.over_limit == 2
     result = run(ZONES / "small.zone", "--limit", "3")
     assert result.exit_code == 0
     assert len(documents(result)) == 4
@@ -282,7 +314,7 @@ def test_import_is_deterministic() -> None:
         ("@ A 1.2.3.4", "relative and no origin is known"),
         (". 1 SOA a. b. 1 2 3 4 5\n", "cannot import zone .: "),
         ("x-.example. 1 SOA a. b. 1 2 3 4 5\n", "zone x-.example: spec.domainName has an invalid label 'x-'"),
-        (HEAD + "a A x", "bad.zone:5: cannot parse 'a A x'"),
+        ("t. 1 SOA x", "bad.zone:1: cannot parse 't. 1 SOA x'"),
     ],
 )
 def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) -> None:

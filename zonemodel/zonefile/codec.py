@@ -15,7 +15,15 @@ import dns.rdatatype
 from zonemodel.name import WireName, is_within, wire_labels
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.legacy_types import format_rdata
-from zonemodel.zonefile.reader import Location, ParsedRecord, ZoneFileError, ZoneReader, parse_origin, read_file
+from zonemodel.zonefile.reader import (
+    Location,
+    ParsedRecord,
+    UnparsedRecord,
+    ZoneFileError,
+    ZoneReader,
+    parse_origin,
+    read_file,
+)
 
 __all__ = ["ZoneFileError", "format_zone_file", "parse_zone_text", "read_zone_file"]
 
@@ -25,12 +33,13 @@ _RRSIG: Final = 46
 _SINGLETON_TYPES: Final = {_SOA: "SOA", 5: "CNAME", 39: "DNAME"}
 
 
-def read_zone_file(path: Path, origin: str | None) -> ZoneData:
+def read_zone_file(path: Path, origin: str | None, unparsed: list[UnparsedRecord] | None = None) -> ZoneData:
     """Parse a master file. Raises ZoneFileError.
 
     `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
+    If `unparsed` is given, invalid records are appended to it and do not reject the file.
     """
-    return _parse_zone(read_file(path, str(path)), origin, str(path), path.parent)
+    return _parse_zone(read_file(path, str(path)), origin, str(path), path.parent, unparsed)
 
 
 def parse_zone_text(text: str, origin: str | None, source_name: str) -> ZoneData:
@@ -47,11 +56,13 @@ class _MutableRRset:
     rdatas: dict[bytes, bytes] = field(default_factory=dict)
 
 
-def _parse_zone(text: str, origin: str | None, name: str, directory: Path | None) -> ZoneData:
+def _parse_zone(
+    text: str, origin: str | None, name: str, directory: Path | None, unparsed: list[UnparsedRecord] | None = None
+) -> ZoneData:
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     sets: dict[tuple[WireName, int], _MutableRRset] = {}
     warnings: list[str] = []
-    for record in ZoneReader(text, name, apex, directory).records():
+    for record in ZoneReader(text, name, apex, directory, unparsed=unparsed).records():
         _add_record(sets, record, warnings)
     wire_apex = _find_apex(
         sets, None if apex is None else WireName(apex.to_digestable()), Location(name, text.count("\n") + 1)

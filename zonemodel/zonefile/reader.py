@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -110,6 +111,18 @@ class ParsedRecord:
     location: Location
 
 
+@dataclass(frozen=True, slots=True)
+class UnparsedRecord:
+    """A record with an unknown type or invalid data. `origin` completes relative names in `fields`."""
+
+    owner: WireName
+    type: str
+    ttl_s: int | None
+    fields: tuple[str, ...]
+    origin: dns.name.Name | None
+    error: ZoneFileError
+
+
 class _AsciiOnly(dns.name.IDNACodec):
     """A codec that rejects Unicode labels, because their encoding depends on the IDNA version."""
 
@@ -175,7 +188,9 @@ class ZoneReader:
         *,
         depth: int = 0,
         ttl: _TtlState | None = None,
+        unparsed: list[UnparsedRecord] | None = None,
     ) -> None:
+        self._unparsed = unparsed
         self._text = text
         self._name = name
         self._origin = origin
@@ -231,7 +246,9 @@ class ZoneReader:
             raise location.error(f"$INCLUDE is nested more than {MAX_INCLUDE_DEPTH} levels deep")
         path = self._directory / file
         text = read_file(path, str(path), location)
-        nested = ZoneReader(text, str(path), origin, path.parent, depth=self._depth + 1, ttl=self._ttl)
+        nested = ZoneReader(
+            text, str(path), origin, path.parent, depth=self._depth + 1, ttl=self._ttl, unparsed=self._unparsed
+        )
         nested._owner = self._owner
         yield from nested.records()
 
@@ -261,9 +278,33 @@ class ZoneReader:
                 raise location.error("the first record has no owner; start the line with a name or @")
         else:
             self._owner = self._absolute_owner(first, location)
+        if self._unparsed is None:
+            return self._parse_fields(self._owner, location)
+        tokens, offset = copy.copy(self._tokens), self._tokens.file.tell()
+        try:
+            return self._parse_fields(self._owner, location)
+        except ZoneFileError as error:
+            # Rewind, because the failed parser may have read past the end of the record.
+            self._tokens = tokens
+            tokens.file.seek(offset)
+            self._unparsed.append(self._skip_record(self._owner, error))
+            return None
+
+    def _skip_record(self, owner: dns.name.Name, error: ZoneFileError) -> UnparsedRecord:
+        words = [token.value for token in self._tokens.get_remaining()]
+        ttl_s = self._ttl.implied_s
+        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
+            if words.pop(0)[0].isdigit():
+                ttl_s = self._ttl.last_s
+        kind = words[0].upper() if words else "record"
+        if kind == "SOA":
+            raise error
+        return UnparsedRecord(WireName(owner.to_digestable()), kind, ttl_s, tuple(words[1:]), self._origin, error)
+
+    def _parse_fields(self, name: dns.name.Name, location: Location) -> ParsedRecord:
         ttl_s, rdtype = self._parse_ttl_class_type(location)
         if rdtype == dns.rdatatype.SOA and self._origin is None:
-            self._origin = self._owner
+            self._origin = name
         rdata = self._parse_rdata(rdtype, location)
         if ttl_s is None:
             ttl_s = self._ttl.implied_s
@@ -273,7 +314,7 @@ class ZoneReader:
         wire = cast(bytes, rdata.to_wire())  # None only when a file to write to is given
         if len(wire) > MAX_RDATA_OCTETS:
             raise location.error(f"record data must be at most {MAX_RDATA_OCTETS} octets, got {len(wire)}")
-        owner = WireName(self._owner.to_digestable())
+        owner = WireName(name.to_digestable())
         return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location)
 
     def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:

@@ -36,6 +36,10 @@ class CloudflareBackend:
         self._listed: tuple[TxtRecord, ...] | None = None
         self.zone = zone
 
+    async def list_all_records(self) -> tuple[CloudflareRecord, ...]:
+        with translate_read_errors():
+            return (await self._client.list_records(self._zone_id)).records
+
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         """List the zone again and return the TXT records of all ownership manifests."""
         self._listed = None

@@ -181,6 +181,8 @@ def build_header(parameters: Parameters, domain: Fqdn) -> ZoneHeader:
             expire=soa.expire,
             minimum=DEFAULT_NEGATIVE_TTL_S if negative is None else negative,
             ttl=soa.ttl,
+            nsTTL=soa.ns_ttl,
+            min_serial=soa.min_serial,
         ),
         name_servers=tuple(
             NameServer(name=server.name, addresses=server.addresses) for server in parameters.name_servers

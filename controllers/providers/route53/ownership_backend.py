@@ -57,6 +57,10 @@ class Route53Backend:
         self._listed: ObservedRecords | None = None
         self.zone = zone
 
+    async def list_all_records(self) -> ObservedRecords:
+        with translate_read_errors():
+            return await self._client.list_records(self._zone_id)
+
     @property
     def txt_value_bytes(self) -> int:
         return MAX_TXT_VALUE_BYTES

@@ -1,0 +1,89 @@
+"""Zones survive import, apply and zone transfer."""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+from contextlib import suppress
+from pathlib import Path
+
+import dns.zone
+import pytest
+from hypothesis import HealthCheck, Phase, given, settings
+from hypothesis import strategies as st
+
+from cli.dns_client import QueryError, Transport, resolve_server, transfer_zone
+from tests.cli.test_zone_import import documents, run
+from tests.effort import effort
+from tests.product.product import Product
+from tests.standalone.kubectl.command import Command
+from tools.polling import wait_until
+
+MIGRATION = Path(os.environ.get("DNS_API_DATA", "/nonexistent")) / "migration"
+LABELS = st.text("ab0_", min_size=1, max_size=4)
+STRINGS = st.binary(max_size=20).map(lambda data: '"' + "".join(f"\\{octet:03}" for octet in data) + '"')
+TTLS = st.integers(1, 2**31 - 1)
+RECORDS = st.one_of(
+    st.ip_addresses(v=4).map("A {}".format),
+    st.lists(STRINGS, min_size=1, max_size=3).map(" ".join).map("TXT {}".format),
+    st.builds("{} {}.test.".format, st.sampled_from(["CNAME", "NS", "PTR", "DNAME", "MX 1", "SRV 1 2 3"]), LABELS),
+    st.integers(1, 65535).map("HTTPS 1 . port={}".format),
+    STRINGS.map("CAA 0 issue {}".format),
+    st.binary(max_size=8).map(lambda data: f"TYPE65280 \\# {len(data)} {data.hex()}"),
+)
+
+
+def split_serial(text: str) -> tuple[int, set[object]]:
+    zone = dns.zone.from_text(text, relativize=False)
+    return zone.get_soa().serial, {
+        (name, ttl, rdata.replace(serial=0) if rdata == zone.get_soa() else rdata)
+        for name, ttl, rdata in zone.iterate_rdatas()
+    }
+
+
+def assert_survives(product: Product, kubectl: Command, path: Path) -> None:
+    domain, address = path.stem, f"127.0.0.1:{product.dns.port}"
+    flags = ("--strict", "--with-zone-class", "--zone-class", domain, "-n", str(kubectl.namespace))
+    apply = (*flags, "--apply", "--timeout", "30s", "--kubeconfig", product.kubeconfig)
+    applied = run(path, *apply)
+    assert applied.exit_code == 0, applied.output
+    assert " matched, 0 failed" in applied.stdout
+    patch = {"spec": {"parameters": {"transfer": {"allow": ["127.0.0.1"]}}}}
+    kubectl.ok("patch", "zoneclass", domain, "--type=merge", "-p", json.dumps(patch))
+
+    def transfer() -> str:
+        with suppress(QueryError):
+            return transfer_zone(domain, resolve_server(address, Transport.TCP), None, 5)
+        return ""
+
+    wait_until(transfer)
+    (old_serial, expected), (serial, served) = split_serial(path.read_text()), split_serial(transfer())
+    assert served == expected
+    assert 0 < (serial - old_serial) % 2**32 < 2**31
+    axfr = ("--axfr", address, "--origin", domain)
+    assert sorted(map(str, documents(run(*axfr, *flags))[1:])) == sorted(map(str, documents(run(path, *flags))[1:]))
+    assert f"ZoneClass {domain} exists with other settings" in run(*axfr, *apply).stderr
+
+
+@pytest.mark.skipif(not MIGRATION.is_dir(), reason="migration zones not found in DNS_API_DATA")
+@pytest.mark.parametrize("domain", ["office.example", "2.0.192.in-addr.arpa"])
+def test_migration_zone_is_served_unchanged(product: Product, kubectl: Command, domain: str) -> None:
+    assert_survives(product, kubectl, MIGRATION / f"{domain}.zone")
+
+
+@settings(
+    max_examples=effort(3, full=50), deadline=None, phases=[Phase.generate], suppress_health_check=list(HealthCheck)
+)
+@given(
+    serial=st.sampled_from([3_000_000_000, 1, 2**32 - 1]),
+    ns_ttl=TTLS,
+    records=st.dictionaries(LABELS, st.tuples(TTLS, RECORDS), min_size=8, max_size=16),
+)
+def test_generated_zone_is_served_unchanged(
+    product: Product, kubectl: Command, tmp_path: Path, serial: int, ns_ttl: int, records: dict[str, tuple[int, str]]
+) -> None:
+    path = tmp_path / f"z{secrets.token_hex(4)}.test.zone"
+    head = f"$ORIGIN {path.stem}.\n@ 900 SOA ns.test. admin {serial} 7200 900 86400 60\n@ {ns_ttl} NS ns.test.\n"
+    path.write_text(head + "".join(f"{name} {ttl} {data}\n" for name, (ttl, data) in records.items()))
+    assert_survives(product, kubectl, path)
