@@ -21,7 +21,7 @@ from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
 from kube.errors import NotFound
-from zonemodel.name import APEX
+from zonemodel.name import APEX, owner_fqdn
 
 
 async def apply_import(client: Client, result: ZoneImport, request: VerifyRequest, timeout_s: float) -> int:
@@ -74,7 +74,7 @@ async def _compare(client: Client, result: ZoneImport, request: VerifyRequest) -
         request = replace(request, servers=tuple(map(parse_server, zone["status"].get("nameServers", ()))))
     comparison = await verify_zone(client, request)
     rewritten = {
-        (spec["name"], spec["type"])
+        (owner_fqdn(spec["name"], result.domain), spec["type"])
         for spec in (each["spec"] for each in result.record_sets)
         if spec.get("options", {}).get("proxied") or (spec["name"], spec["type"]) == (APEX, "CNAME")
     }

@@ -18,7 +18,7 @@ from tests.cli.test_zone_import import documents, run
 from tests.effort import effort
 from tests.product.product import Product
 from tests.standalone.kubectl.command import Command
-from tools.polling import wait_until
+from tools.polling import poll_until
 
 MIGRATION = Path(os.environ.get("DNS_API_DATA", "/nonexistent")) / "migration"
 LABELS = st.text("ab0_", min_size=1, max_size=4)
@@ -57,7 +57,7 @@ def assert_survives(product: Product, kubectl: Command, path: Path) -> None:
             return transfer_zone(domain, resolve_server(address, Transport.TCP), None, 5)
         return ""
 
-    wait_until(transfer)
+    poll_until(lambda: bool(transfer()), "a zone transfer", 20)
     (old_serial, expected), (serial, served) = split_serial(path.read_text()), split_serial(transfer())
     assert served == expected
     assert 0 < (serial - old_serial) % 2**32 < 2**31

@@ -97,10 +97,20 @@ spec:
                     maximum: 2147483647
                   ttl:
                     type: integer
-                    description: TTL in seconds of the SOA record and of the apex NS set.
+                    description: TTL in seconds of the SOA record.
                     default: 3600
                     minimum: 0
                     maximum: 2147483647
+                  nsTTL:
+                    type: integer
+                    description: TTL in seconds of the apex NS set. Defaults to ttl.
+                    minimum: 0
+                    maximum: 2147483647
+                  minSerial:
+                    type: integer
+                    description: Lowest serial to publish (RFC 1982). Set it above a previous primary's.
+                    minimum: 0
+                    maximum: 4294967295
                   mname:
                     type: string
                     description: 'Primary name server of the zone: absolute, lowercase, no trailing dot.'

@@ -459,6 +459,11 @@ class SnapshotPublisher:
             serial = self._serials.next(domain, discarded)
         else:
             serial = previous if same and previous is not None else self._serials.next(domain, previous)
+        minimum, previous_soa = layout.header.soa.min_serial, existing.spec.soa if existing else None
+        # A minimum applies only once, because serials wrap around and would eventually fall behind it again.
+        is_new = previous_soa is None or previous_soa.min_serial != minimum
+        if minimum is not None and is_new and 0 < (minimum - serial) % 2**32 < 2**31:
+            serial = self._serials.next(domain, minimum - 1)
         offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
         annotations = build_annotations(
             existing, history.entries, layout, self._wall_clock(), restored=discarded is not None

@@ -20,6 +20,7 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.view import OwnerKind, read_ownership
+from tests.cli import test_zone_import as zone_import
 from tests.cli.command import Cli
 from tests.controllers.providers.cloudflare.fake.errors import FaultKind
 from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
@@ -195,3 +196,22 @@ async def test_ownership_show_command_reads_cloudflare_zone(env: Harness) -> Non
     assert output.splitlines()[-1].split() == [WWW, "A", "team", "192.0.2.1"]
     no_token = Cli({"CLOUDFLARE_API_TOKEN": ""})
     assert "CLOUDFLARE_API_TOKEN" in await asyncio.to_thread(partial(no_token.fails, *args, code=2))
+
+
+async def test_import_adopts_everything_but_ownership_records(env: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    zone_id = await env.ready_zone(parameters=PARAMETERS)
+    records = [
+        cname("@", "lb.example.net", name="apex", ttl=None, options={"ttl": "Auto", "proxied": True}),
+        txt("t", "a", "b"),
+    ]
+    for each in records:
+        await env.publish(each)
+    monkeypatch.setenv("CLOUDFLARE_API_TOKEN", TOKEN)
+    monkeypatch.setenv("CLOUDFLARE_BASE_URL", env.cloudflare.url)
+    result = await asyncio.to_thread(zone_import.run, "--cloudflare", zone_id, "--name", ZONE)
+    imported_zone, *imported = (each["spec"] for each in zone_import.documents(result))
+    assert imported_zone["adoption"] == {"zoneID": zone_id}
+    assert sorted(imported, key=lambda spec: spec["name"]) == [
+        {**each["spec"], "adoption": {"recordIDs": sorted(env.record_ids(each["metadata"]["name"]))}}
+        for each in records
+    ]

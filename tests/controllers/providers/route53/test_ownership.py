@@ -24,6 +24,7 @@ from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
+from tests.cli import test_zone_import as zone_import
 from tests.cli.command import Cli
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
@@ -249,3 +250,21 @@ async def test_ownership_show_command_reads_hosted_zone(
     assert "zone example.test" in await asyncio.to_thread(partial(Cli({}).fails, *args, "--zone", "a.test", code=2))
     absent = ("ownership", "verify", "--route53", "Z0")
     assert await asyncio.to_thread(Cli({}).fails, *absent)
+
+
+async def test_import_adopts_everything_but_ownership_records(
+    env: Harness, aws: FakeAws, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    records = [
+        a("*", "192.0.2.1", name="any"),
+        alias("lb", "lb.example.net."),
+        record("t", "t", "TXT", {"values": ["a\\b"]}),
+    ]
+    await env.set_up(*records, parameters=SNAPSHOT)
+    monkeypatch.setenv("AWS_ENDPOINT_URL", aws.url)
+    result = await asyncio.to_thread(zone_import.run, "--route53", env.zone.id, "--name", "zone")
+    imported_zone, *imported = (each["spec"] for each in zone_import.documents(result))
+    assert imported_zone["adoption"] == {"hostedZoneId": env.zone.id}
+    assert sorted(imported, key=lambda spec: spec["name"]) == [
+        {**each["spec"], "adoption": {"enabled": True}} for each in records
+    ]
