@@ -49,7 +49,17 @@ class NameServer:
 
 
 def _dns_api(directory: Path, zone: Path, port: int) -> Sequence[str]:
-    return (sys.executable, "-m", "cli.main", "server", "--listen", f"127.0.0.1:{port}", "--zonefile", str(zone))
+    return (
+        sys.executable,
+        "-m",
+        "cli.main",
+        "server",
+        "--minimal-responses",
+        "--listen",
+        f"127.0.0.1:{port}",
+        "--zonefile",
+        str(zone),
+    )
 
 
 def _nsd(directory: Path, zone: Path, port: int) -> Sequence[str]:

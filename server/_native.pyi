@@ -54,6 +54,9 @@ class Tables:
         not_ready: tuple[int, bytes],
         threads: int,
         computed: Answer,
+        *,
+        minimal_responses: bool = False,
+        rotate_addresses: bool = False,
     ) -> Tables: ...
     def answer(self, packet: bytes, client_ip: str, stream: bool) -> bytes | None: ...
     def prepare(self, answers: Sequence[dict[bytes, Answer]], nodes: Sequence[dict[bytes, Node]]) -> PreparedZone: ...

@@ -96,6 +96,8 @@ class ServerConfig:
         nsid: Value of the NSID option (RFC 5001).
         cookie_secrets: File of cookie secrets shared between servers.
         proxies: Peers that must send a PROXY header. No other peer may send one.
+        minimal_responses: Whether to omit the addresses of MX, SRV, SVCB and HTTPS targets.
+        rotate_addresses: Whether to vary the order of A and AAAA answers.
     """
 
     listen: tuple[Address, ...]
@@ -116,3 +118,5 @@ class ServerConfig:
     proxies: NetworkSet = field(default_factory=NetworkSet)
     observability: ObservabilityConfig = field(default_factory=ObservabilityConfig)
     transfer: TransferConfig = field(default_factory=TransferConfig)
+    minimal_responses: bool = False
+    rotate_addresses: bool = False

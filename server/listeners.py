@@ -163,7 +163,14 @@ class Listeners:
 
     def _make_context(self, delegate: QueryDelegate | None) -> ListenerContext:
         config = self._config
-        policy = AnswerPolicy(config.limits.udp_payload_bytes, self._options, config.chaos, delegate)
+        policy = AnswerPolicy(
+            config.limits.udp_payload_bytes,
+            self._options,
+            config.chaos,
+            delegate,
+            minimal_responses=config.minimal_responses,
+            rotate_addresses=config.rotate_addresses,
+        )
         return ListenerContext(
             self._plane.make_matcher(policy),
             self.counters,

@@ -112,6 +112,16 @@ class ListenOptions:
 
 
 @dataclass(frozen=True, slots=True)
+class AnswerOptions:
+    minimal_responses: Annotated[
+        bool, typer.Option("--minimal-responses", help="Omit the addresses of MX, SRV, SVCB and HTTPS targets.")
+    ] = False
+    rotate_addresses: Annotated[
+        bool, typer.Option("--rotate-addresses", help="Vary the order of A and AAAA records between answers.")
+    ] = False
+
+
+@dataclass(frozen=True, slots=True)
 class IdentityOptions:
     chaos_version: Annotated[
         str, typer.Option(help="Answer to CHAOS queries for version.bind and version.server. Empty disables it.")
@@ -316,6 +326,7 @@ class ServerOptions:
 
     zones: ZoneOptions
     listeners: ListenOptions
+    answers: AnswerOptions
     identity: IdentityOptions
     limits: LimitOptions
     logging: QueryLogOptions
@@ -334,6 +345,8 @@ class ServerOptions:
             tls=self.listeners.tls,
             chaos=self.identity.chaos(name),
             nsid=self.identity.nsid.encode(),
+            minimal_responses=self.answers.minimal_responses,
+            rotate_addresses=self.answers.rotate_addresses,
             cookie_secrets=self.limits.cookie_secrets,
             rate_limit=self.limits.rate,
             proxies=self.listeners.proxies,

@@ -13,6 +13,7 @@ from typing import Final
 
 from server.protocol.edns import EdeCode
 from server.zone.table import TRUNCATED, Answer, HeaderVariants, encode_headers
+from zonemodel.name import MAX_LABEL_OCTETS
 
 _EXTENDED_RCODE_OFFSET: Final = 5
 _RDLENGTH_OFFSET: Final = 9
@@ -112,6 +113,29 @@ def compose(packet: bytes, end: int, answer: Answer, soa: Answer, variant: int, 
         if trim.size <= remaining:
             return packet[:2] + trim.headers[variant] + packet[_NAME_START:end] + body[: trim.size] + opt
     return packet[:2] + _truncated_headers(answer.headers)[variant] + packet[_NAME_START:end] + opt
+
+
+def rotate_addresses(reply: bytes, position: int) -> bytes:
+    """Rotate the answers to an A or AAAA query by the message ID. The question ends at `position`."""
+    qtype = reply[position - 4 : position - 2]
+    if qtype not in {b"\0\x01", b"\0\x1c"}:
+        return reply
+    first = end = count = 0
+    for _ in range(int.from_bytes(reply[6:8], "big")):
+        start = position
+        while 0 < reply[position] <= MAX_LABEL_OCTETS:
+            position += reply[position] + 1
+        position += 2 if reply[position] else 1
+        # An uncompressed owner can be the target of a pointer, so its record must not move.
+        is_movable = position == start + 2 and reply.startswith(qtype, position)
+        position += 10 + int.from_bytes(reply[position + 8 : position + 10], "big")
+        if is_movable:
+            first, count = (first, count + 1) if end == start else (start, 1)
+            end = position
+    if count < 2:
+        return reply
+    middle = first + (end - first) // count * (int.from_bytes(reply[:2], "big") % count)
+    return reply[:first] + reply[middle:end] + reply[first:middle] + reply[end:]
 
 
 @cache

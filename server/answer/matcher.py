@@ -19,11 +19,13 @@ from server.answer.compose import (
     RD,
     compose,
     encode_opt,
+    rotate_addresses,
 )
 from server.answer.responder import COMPUTED_TYPES, AnswerPolicy, Responder
 from server.protocol.wire import QUERY, Reply, Transport
 from server.zone.catalog import Catalog
 from server.zone.compile import NODATA_ANSWER
+from server.zone.lookup import SERVICE_TARGET_OFFSETS
 from server.zone.table import COMPUTED, Answer, ZoneTable
 from zonemodel import rdtype
 from zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS
@@ -59,6 +61,7 @@ class Matcher:
     """The entry point for answering a query from a catalog."""
 
     __slots__ = (
+        "_adjusted_types",
         "_catalog",
         "_opts",
         "_payload_bytes",
@@ -74,6 +77,9 @@ class Matcher:
         self.responder = Responder(catalog, policy)
         self.answer_datagram = cast(Callable[[bytes, str], bytes | None], self.answer)
         """`answer` typed for UDP, where replies are never deferred or streamed."""
+        adjusted = [*SERVICE_TARGET_OFFSETS] if policy.minimal_responses else []
+        adjusted += [rdtype.A, rdtype.AAAA] if policy.rotate_addresses else []
+        self._adjusted_types = frozenset(number.to_bytes(2, "big") for number in adjusted)
         self._catalog = catalog
         self._tables = catalog.tables
         self._respond = self.responder.respond
@@ -126,6 +132,8 @@ class Matcher:
         if answer is COMPUTED or (dnssec_ok and table.signed) or (qtype == _DS and len(suffix) == len(name)):
             return self._respond(packet, client, transport)
         table.query_counts[_QTYPE_INDEX.get(qtype, _OTHER_QTYPE_INDEX)] += 1
+        if qtype in self._adjusted_types:  # Trimming affects only service types, and rotation only address types.
+            return rotate_addresses(compose(packet, end, answer.minimal(), table.soa, variant, opt, limit_bytes), end)
         body = answer.body
         if answer.relocation_mask or answer.soa or len(body) > limit_bytes - end - len(opt):
             return compose(packet, end, answer, table.soa, variant, opt, limit_bytes)

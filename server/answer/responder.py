@@ -25,6 +25,7 @@ from server.answer.compose import (
     compose,
     encode_opt,
     max_response_bytes,
+    rotate_addresses,
 )
 from server.answer.query import Query, parse_query
 from server.protocol.edns import OptionHandler, has_cookie, padding_for
@@ -32,7 +33,7 @@ from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, DeferredReply, Que
 from server.zone.catalog import Catalog
 from server.zone.compile import NODATA_ANSWER, Zone
 from server.zone.encode import encode_reply
-from server.zone.lookup import resolve
+from server.zone.lookup import SERVICE_TARGET_OFFSETS, resolve
 from server.zone.table import TRUNCATED, Answer, encode_headers
 from zonemodel import rdtype
 from zonemodel.rrset import RRset
@@ -63,6 +64,8 @@ class AnswerPolicy:
     options: OptionHandler = field(default_factory=OptionHandler)
     chaos: ChaosConfig = field(default_factory=ChaosConfig)
     delegate: QueryDelegate | None = None
+    minimal_responses: bool = False
+    rotate_addresses: bool = False
 
 
 CLASS_IN: Final = 1
@@ -145,6 +148,8 @@ class Responder:
         reply = resolve(zone.index, question.name, question.qtype, is_in_other_zone, max_octets)
         if question.qtype == rdtype.ANY and reply.final_rrsets and not query.transport:
             reply.answer = [min(reply.answer, key=_any_sort_key)]  # One RRset is enough (RFC 8482 section 4.1).
+        if self._policy.minimal_responses and question.qtype in SERVICE_TARGET_OFFSETS and not reply.authority:
+            reply.additional.clear()
         if zone.proofs is not None and query.edns is not None and query.edns.dnssec_ok:
             zone.proofs.add_to(reply)
         return encode_reply(reply, question.name, question.name, exact=True, max_octets=max_octets)
@@ -173,14 +178,16 @@ class Responder:
         self, query: Query, question: Question, answer: Answer, soa: Answer, error: ErrorResponse | None = None
     ) -> bytes:
         variant, limit_bytes = _recursion_desired(query.packet), self._limit_bytes(query)
-        if query.edns is None:
-            return compose(query.packet, question.end, answer, soa, variant, b"", limit_bytes)
-        variant |= EDNS
-        opt = encode_opt(self._policy.payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
+        opt = b""
+        if query.edns is not None:
+            variant |= EDNS
+            opt = encode_opt(self._policy.payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
         if error is not None:
             opt = error.extend_opt(opt)
         reply = compose(query.packet, question.end, answer, soa, variant, opt, limit_bytes)
-        return _add_padding(reply, len(opt)) if query.padded else reply
+        if self._policy.rotate_addresses:
+            reply = rotate_addresses(reply, question.end)
+        return _add_padding(reply, len(opt)) if opt and query.padded else reply
 
     def _limit_bytes(self, query: Query) -> int:
         payload_bytes = None if query.edns is None else query.edns.payload_bytes

@@ -288,7 +288,9 @@ class NativeCatalog(Catalog):
     If native code panics, an update raises NativePanicError and has no effect.
     """
 
-    def __init__(self, payload_bytes: int, threads: int) -> None:
+    def __init__(
+        self, payload_bytes: int, threads: int, *, minimal_responses: bool = False, rotate_addresses: bool = False
+    ) -> None:
         self.native = Tables(
             payload_bytes,
             sorted(COMPUTED_TYPES),
@@ -297,6 +299,8 @@ class NativeCatalog(Catalog):
             _encode_error(NOT_READY),
             threads,
             COMPUTED,
+            minimal_responses=minimal_responses,
+            rotate_addresses=rotate_addresses,
         )
         self._prepared: dict[int, PreparedZone] = {}
         self._complete = False

@@ -68,7 +68,7 @@ class NativeRateLimiter(ResponseRateLimiter):
 
 
 class NativeMatcher(Matcher):
-    """A matcher that tries native code first. The catalog and policy must have the same payload limit.
+    """A matcher that tries native code first. The catalog and policy must have the same settings.
 
     `answer_datagram` goes straight to Python, because the UDP worker has already tried the native matcher.
     """
@@ -221,7 +221,12 @@ class NativePlane(PythonPlane):
     """A data plane with one thread per UDP socket. Query observers and the PROXY protocol need Python listeners."""
 
     def __init__(self, config: ServerConfig) -> None:
-        self._native_catalog = NativeCatalog(config.limits.udp_payload_bytes, len(config.listen) * config.udp_sockets)
+        self._native_catalog = NativeCatalog(
+            config.limits.udp_payload_bytes,
+            len(config.listen) * config.udp_sockets,
+            minimal_responses=config.minimal_responses,
+            rotate_addresses=config.rotate_addresses,
+        )
         self.catalog = self._native_catalog
         self.transfer_encoder = NativeTransferEncoder()
         self._worker_count = 0

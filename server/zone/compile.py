@@ -15,7 +15,7 @@ from typing import Final
 from server.zone.dnssec import DnssecProofs
 from server.zone.encode import encode_reply, encode_single_rrset, encode_soa
 from server.zone.index import WILDCARD_LABEL, ZoneChanges, ZoneIndex, parent, wildcard_name
-from server.zone.lookup import NXDOMAIN, LookupResult, resolve
+from server.zone.lookup import NXDOMAIN, SERVICE_TARGET_OFFSETS, LookupResult, resolve
 from server.zone.persistent import MapEditor, PersistentMap
 from server.zone.table import AUTHORITATIVE, COMPUTED, Answer, Cover, Node, TablePatch, ZoneTable, encode_headers
 from zonemodel import rdtype
@@ -92,9 +92,9 @@ NXDOMAIN_ANSWER: Final = Answer(encode_headers(AUTHORITATIVE | NXDOMAIN, 0, 1, 0
 _NXDOMAIN_COVER: Final = Cover(b"", NXDOMAIN_ANSWER)
 _COMPUTED_COVER: Final = Cover(b"", COMPUTED)
 SIMPLE_NODE: Final = Node(NODATA_ANSWER, _NXDOMAIN_COVER)
-"""The shared node for names with no CNAME, DNAME, delegation or wildcard child."""
+"""The shared node for names that refer to no other name and have no wildcard child."""
 _NO_OWNER: Final = WireName(b"")
-_REFERENCING_TYPES: Final = frozenset({rdtype.NS, rdtype.CNAME, rdtype.DNAME})
+_REFERENCING_TYPES: Final = frozenset({rdtype.NS, rdtype.CNAME, rdtype.DNAME, *SERVICE_TARGET_OFFSETS})
 """Types whose answers refer to other names or occlude them."""
 
 _MAX_REFERENCED_OCTETS: Final = 4096

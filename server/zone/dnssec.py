@@ -218,6 +218,7 @@ class DnssecProofs:
                 result.authority.append(proof)
         result.answer = list(self._with_signatures(result.answer))
         result.authority = list(self._with_signatures(result.authority))
+        result.additional = list(self._with_signatures(result.additional))
 
     def _denial_rrsets(self, result: LookupResult) -> Iterator[RRset]:
         index, last = self.index, result.chain[-1]

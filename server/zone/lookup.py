@@ -8,7 +8,7 @@ from typing import Final
 
 from server.zone.index import NO_RRSETS, RRsetsByType, ZoneIndex, wildcard_name
 from zonemodel import rdtype
-from zonemodel.name import MAX_NAME_OCTETS, WireName, is_within
+from zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName, is_within
 from zonemodel.rrset import RRset
 
 NOERROR: Final = 0
@@ -17,6 +17,12 @@ YXDOMAIN: Final = 6
 
 MAX_CHAIN: Final = 20
 """Maximum number of CNAME and DNAME steps followed. A longer chain gets a partial answer."""
+
+SERVICE_TARGET_OFFSETS: Final = {rdtype.MX: 2, rdtype.SRV: 6, rdtype.SVCB: 2, rdtype.HTTPS: 2}
+"""Types whose answers include the addresses of their targets, with the target's offset in the RDATA."""
+
+_MAX_SERVICE_RECORDS: Final = 64
+"""Larger RRsets get no additional addresses, which bounds the work for one answer."""
 
 _MAX_MESSAGE_OCTETS: Final = 65535
 _MIN_RECORD_OCTETS: Final = 11
@@ -109,6 +115,9 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
                 result.answer.append(owned)
         if qtype == rdtype.NS:
             result.additional += _address_rrsets(index, rrset, _ns_targets(rrset, result), result)
+        elif qtype in SERVICE_TARGET_OFFSETS and len(rrset.rdatas) <= _MAX_SERVICE_RECORDS:
+            targets = dict.fromkeys(_service_targets(index, name, rrset, result))
+            result.additional += _address_rrsets(index, rrset, targets, result)
         return None
     alias = sets.get(rdtype.CNAME)
     if alias is None:
@@ -169,10 +178,33 @@ def _ns_targets(servers: RRset, result: LookupResult) -> list[WireName]:
     return targets
 
 
+def _service_targets(index: ZoneIndex, owner: WireName, rrset: RRset, result: LookupResult) -> Iterator[WireName]:
+    """Yield the MX, SRV, SVCB or HTTPS targets for which the zone is authoritative."""
+    for rdata in rrset.rdatas:
+        target = _leading_name(rdata[SERVICE_TARGET_OFFSETS[rrset.rdtype] :])
+        if target == b"\0":
+            if rrset.rdtype in {rdtype.SVCB, rdtype.HTTPS} and any(rdata[:2]):
+                yield owner  # RFC 9460 section 2.5.2
+        elif target is not None and is_within(target, index.origin):
+            result.consulted.append(target)
+            if not index.is_cut(target) and index.barrier_above(target) is None:
+                yield target
+
+
+def _leading_name(data: bytes) -> WireName | None:
+    """Return the name at the start of `data` in lowercase, or None if it is malformed."""
+    end = 0
+    while end < min(len(data), MAX_NAME_OCTETS) and data[end] <= MAX_LABEL_OCTETS:
+        if not data[end]:
+            return WireName(data[: end + 1].lower())
+        end += data[end] + 1
+    return None
+
+
 def _address_rrsets(
     index: ZoneIndex, servers: RRset, targets: Iterable[WireName], result: LookupResult
 ) -> Iterator[RRset]:
-    """Yield the A and AAAA RRsets of NS targets, including occluded and wildcard ones, until the response is full."""
+    """Yield the A and AAAA RRsets of targets, including occluded and wildcard ones, until the response is full."""
     remaining = result.max_octets // _MIN_RECORD_OCTETS - len(servers.rdatas)
     for target in targets:
         if remaining < 0:

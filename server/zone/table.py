@@ -57,6 +57,13 @@ class Answer:
     soa: bool = False
     trims: tuple[Trim, ...] = ()
 
+    def minimal(self) -> Answer:
+        """Return the answer without its optional records, unless it is a referral."""
+        if not self.trims or any(self.headers[0][6:8]):  # NSCOUNT
+            return self
+        trim = self.trims[-1]
+        return Answer(trim.headers, self.body[: trim.size], self.relocation_mask >> 8 * (len(self.body) - trim.size))
+
     def body_for(self, length: int) -> bytes:
         """Return the body with its pointers relocated for a QNAME of `length` octets."""
         if not self.relocation_mask:

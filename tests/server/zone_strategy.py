@@ -13,7 +13,8 @@ APEX_LABELS = [b"z", b"test"]
 APEX = from_labels(APEX_LABELS)
 OUTSIDE = from_labels([b"www", b"elsewhere", b"example"])
 A, NS, CNAME, SOA, MX, TXT, AAAA, DNAME, DS = 1, 2, 5, 6, 15, 16, 28, 39, 43
-TYPES = (A, NS, CNAME, SOA, MX, TXT, AAAA, DNAME, DS, 65280)
+SRV, HTTPS = 33, 65
+TYPES = (A, NS, CNAME, SOA, MX, TXT, AAAA, DNAME, DS, SRV, HTTPS, 65280)
 
 labels = st.sampled_from([b"a", b"b", b"c", b"*"])
 owners = st.lists(labels, max_size=3).map(lambda found: from_labels(found + APEX_LABELS))
@@ -33,7 +34,7 @@ def apex_ns() -> RRset:
 @st.composite
 def rrsets(draw: st.DrawFn) -> RRset:
     owner = draw(owners)
-    rdtype = draw(st.sampled_from([A, A, AAAA, TXT, MX, CNAME, CNAME, NS, NS, DNAME, DS, 65280]))
+    rdtype = draw(st.sampled_from([A, A, AAAA, TXT, MX, SRV, HTTPS, CNAME, CNAME, NS, NS, DNAME, DS, 65280]))
     count = 1 if rdtype in (CNAME, DNAME) else draw(st.integers(1, 3))
     return RRset(owner, rdtype, draw(st.sampled_from([60, 300])), tuple(draw(_data(rdtype)) for _ in range(count)))
 
@@ -45,6 +46,8 @@ def _data(rdtype: int) -> st.SearchStrategy[bytes]:
         return st.integers(0, 9).map(lambda last: bytes(15) + bytes((last,)))
     if rdtype == MX:
         return targets.map(lambda name: b"\x00\x0a" + name)
+    if rdtype in (SRV, HTTPS):
+        return (targets | st.just(b"\0")).map(lambda name: b"\0\1" * (3 if rdtype == SRV else 1) + name)
     if rdtype in (CNAME, NS, DNAME):
         return targets
     if rdtype == DS:

@@ -1,6 +1,11 @@
 //! Resource record encoding shared by answers and zone transfers.
 #![forbid(unsafe_code)]
 
+use crate::zonefile::{MX, SRV};
+
+const SVCB: u16 = 64;
+const HTTPS: u16 = 65;
+
 /// Returns the offset and number of the compressible names in a type's RDATA (RFC 3597 section 4).
 pub fn compressible_names(rdtype: u16) -> Option<(usize, usize)> {
     match rdtype {
@@ -56,4 +61,29 @@ fn name_length(bytes: &[u8]) -> usize {
         end += usize::from(bytes[end]) + 1;
     }
     end + 1
+}
+
+/// Returns the name whose addresses accompany an MX, SRV, SVCB or HTTPS record. Must match `server/zone/lookup.py`.
+pub fn service_target<'a>(owner: &'a [u8], rdtype: u16, rdata: &'a [u8]) -> Option<&'a [u8]> {
+    let name = rdata.get(service_target_offset(rdtype)?..)?;
+    let mut end = 0;
+    while let length @ 1..=63 = *name.get(end)? {
+        end += usize::from(length) + 1;
+    }
+    if name[end] != 0 || end >= 255 {
+        return None;
+    }
+    if end > 0 {
+        return Some(&name[..=end]);
+    }
+    (matches!(rdtype, SVCB | HTTPS) && rdata[..2] != [0, 0]).then_some(owner)
+}
+
+/// Returns the offset of the target name in the RDATA, or `None` if the type has no target.
+pub fn service_target_offset(rdtype: u16) -> Option<usize> {
+    match rdtype {
+        MX | SVCB | HTTPS => Some(2),
+        SRV => Some(6),
+        _ => None,
+    }
 }

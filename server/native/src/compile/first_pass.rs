@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::compile::encode::{self, Encoder};
-use crate::compile::link::{parent, WILDCARD_LABEL};
+use crate::compile::link::{is_subdomain, parent, WILDCARD_LABEL};
 use crate::compile::zone::{RRset, RR_OVERHEAD};
 use crate::name::{NameMap, NameSet};
-use crate::record::compressible_names;
+use crate::record::{compressible_names, service_target};
 use crate::table::entry::{begin_entry, begin_simple, end_entry, put_simple, set_occluded, u32_at};
 use crate::table::nodes::{build_segment_in, Nodes};
 use crate::zonefile::{Record, CNAME, MX, NS, PTR, SOA, SRV};
@@ -201,18 +201,20 @@ impl<'a> FirstPass<'a> {
         if self.is_occluded(owner) {
             return NodeKind::Raw { is_occluded: true };
         }
+        let mut targets = items.iter().filter_map(|item| service_target(owner, item.rdtype, item.rdata));
+        let has_target = targets.any(|target| is_subdomain(target, self.apex));
         if owner.starts_with(WILDCARD_LABEL) {
             if has(NS) || has(CNAME) {
                 self.complex_wildcard_parents.extend(parent(owner).map(Box::from));
             }
-            return if has_names { NodeKind::Python } else { NodeKind::Simple };
+            return if has_names || has_target { NodeKind::Python } else { NodeKind::Simple };
         }
         if has(CNAME) && is_parent {
             return NodeKind::Python;
         }
         // Compression can change a name's case, so keep a raw copy of RDATA with uppercase names.
         let has_uppercase = has_names && items.iter().any(|item| !item.canonical().eq(item.rdata.iter().copied()));
-        if has(NS) || has(CNAME) || is_parent || has_uppercase {
+        if has(NS) || has(CNAME) || is_parent || has_uppercase || has_target {
             NodeKind::Raw { is_occluded: false }
         } else {
             NodeKind::Simple

@@ -1,4 +1,4 @@
-//! Compilation of answers that depend on other names: referrals, CNAME chains and wildcard parents.
+//! Compilation of answers that depend on other names: referrals, CNAME chains, service targets and wildcard parents.
 //!
 //! The answers must match `server/zone/lookup.py`, which differential tests verify. Complex cases, such as a CNAME
 //! target or glue name covered by a wildcard, are left for Python.
@@ -10,6 +10,7 @@ use crate::compile::encode::{self, Encoder};
 use crate::compile::rrset::{uncompressed_len, GlueRef, RRsetRef, MAX_REFERENCED_BYTES};
 use crate::compile::zone::{decode_rrset, RRset};
 use crate::name::{Name, NameMap, NameSet, SeededState};
+use crate::record::{service_target, service_target_offset};
 use crate::table::entry::{
     begin_entry, end_entry, put_answer, put_computed, put_node, put_same_as_below, set_separate_rrsets, AnswerParts,
     Entry, OwnedAnswer, Trim, AUTHORITATIVE, NXDOMAIN,
@@ -26,6 +27,8 @@ const NO_TYPE: u16 = 0;
 const MAX_CNAME_CHAIN: usize = 16;
 /// Up to this size all compression pointers stay in range, so a cut and the names below it share one referral.
 const MAX_SHARED_REFERRAL_LEN: usize = 8 * 1024;
+/// Larger RRsets get no additional addresses. Must match `server/zone/lookup.py`.
+const MAX_SERVICE_RECORDS: usize = 64;
 pub const WILDCARD_LABEL: &[u8] = b"\x01*";
 
 /// A read-only view of the zone after the first pass.
@@ -91,16 +94,16 @@ impl<'a> ZoneView<'a> {
         }
     }
 
+    fn has_ns(&self, name: &[u8]) -> bool {
+        self.raw.get_by_name(name).is_some_and(|entry| entry.answer(NS).is_some())
+            || self.uncompiled.get(name).is_some_and(|rrsets| rrsets.iter().any(|rrset| rrset.rdtype == NS))
+    }
+
     /// Returns whether the name is below a zone cut.
     pub fn is_occluded(&self, name: &[u8]) -> bool {
-        let is_cut = |ancestor: &[u8]| {
-            let rrsets = self.uncompiled.get(ancestor);
-            self.raw.get_by_name(ancestor).is_some_and(|entry| entry.answer(NS).is_some())
-                || rrsets.is_some_and(|rrsets| rrsets.iter().any(|rrset| rrset.rdtype == NS))
-        };
         let mut ancestor = parent(name);
         while let Some(name) = ancestor.filter(|name| *name != self.apex) {
-            if is_cut(name) {
+            if self.has_ns(name) {
                 return true;
             }
             ancestor = parent(name);
@@ -162,11 +165,7 @@ impl<'a> Linker<'a> {
             self.compile_cname(raw, bytes, start)?;
         } else {
             self.put_cover(raw.name, bytes, start)?;
-            for (rdtype, _) in raw.answers() {
-                self.encoder.begin(raw.name, true);
-                let count = self.add(&RRsetRef::from_entry(raw, rdtype), true);
-                self.put(bytes, rdtype, AUTHORITATIVE, [count, 0, 0], false);
-            }
+            self.put_target_answers(&[], 0, raw, bytes)?;
         }
         set_separate_rrsets(bytes, start);
         Some(())
@@ -248,21 +247,47 @@ impl<'a> Linker<'a> {
     fn referral(&mut self, servers: &RRsetRef<'_>, glue: &Glue<'_>, exact: bool) -> [u16; 3] {
         let cut = servers.owner;
         self.encoder.begin(cut, exact);
-        self.trims.clear();
         let authorities = self.add(servers, exact);
         let mut additionals = 0;
         for rrset in &glue.required {
             additionals += self.add(&rrset.as_rrset(), exact && rrset.owner() == cut);
         }
-        for rrset in &glue.optional {
+        self.add_optional(&glue.optional, &[], [0, authorities, additionals])
+    }
+
+    /// Appends additional RRsets that can be trimmed, and returns the updated section counts.
+    fn add_optional(&mut self, rrsets: &[GlueRef<'_>], qname: &[u8], mut counts: [u16; 3]) -> [u16; 3] {
+        self.trims.clear();
+        for rrset in rrsets {
             if !self.encoder.fits_in_message() {
                 break;
             }
-            self.trims.push(Trim { size: self.encoder.body.len(), counts: [0, authorities, additionals] });
-            additionals += self.add(&rrset.as_rrset(), false);
+            self.trims.push(Trim { size: self.encoder.body.len(), counts });
+            counts[2] += self.add(&rrset.as_rrset(), rrset.owner() == qname);
         }
         self.trims.reverse();
-        [0, authorities, additionals]
+        counts
+    }
+
+    /// Returns the authoritative addresses of an RRset's targets, or `None` if Python must find them.
+    fn service_addresses(&mut self, entry: &Entry<'_>, rdtype: u16) -> Option<Vec<GlueRef<'a>>> {
+        let mut addresses: Vec<GlueRef<'a>> = Vec::new();
+        if service_target_offset(rdtype).is_none() || usize::from(entry.answer(rdtype)?.counts[0]) > MAX_SERVICE_RECORDS
+        {
+            return Some(addresses);
+        }
+        let (_, _, rdatas) = decode_rrset(entry, rdtype);
+        for target in rdatas.iter().filter_map(|rdata| service_target(entry.name, rdtype, rdata)) {
+            if !self.visit_target(target)? {
+                continue;
+            }
+            let name = self.target.suffix(0);
+            let is_delegated = name != self.zone.apex && (self.zone.has_ns(name) || self.zone.is_occluded(name));
+            if !is_delegated && addresses.iter().all(|rrset| rrset.owner() != name) {
+                self.zone.addresses(&self.target, &mut addresses)?;
+            }
+        }
+        Some(addresses)
     }
 
     fn put_referral(&self, bytes: &mut Vec<u8>, counts: [u16; 3]) {
@@ -278,7 +303,7 @@ impl<'a> Linker<'a> {
             ChainEnd::NxDomain => (AUTHORITATIVE | NXDOMAIN, true),
             ChainEnd::EmptyNonTerminal | ChainEnd::Node(_) => (AUTHORITATIVE, true),
         };
-        let counts = [self.begin_chain(&chain), u16::from(is_negative), 0];
+        let counts = [self.begin_chain(raw.name, &chain), u16::from(is_negative), 0];
         let default = |bytes: &mut Vec<u8>| match referenced_bytes {
             0..=MAX_REFERENCED_BYTES => {
                 put_answer(bytes, NO_TYPE, &self.encoder.parts(flags, counts, is_negative, &[]))
@@ -286,28 +311,36 @@ impl<'a> Linker<'a> {
             _ => put_computed(bytes, NO_TYPE),
         };
         put_node(bytes, start, default, |bytes| put_nxdomain(bytes, NO_TYPE), &[], 0);
-        self.begin_chain(&chain[..1]);
+        self.begin_chain(raw.name, &chain[..1]);
         self.put(bytes, CNAME, AUTHORITATIVE, [1, 0, 0], false);
         if let ChainEnd::Node(last) = end {
-            self.put_target_answers(&chain, referenced_bytes, &last, bytes);
+            self.put_target_answers(&chain, referenced_bytes, &last, bytes)?;
         }
         Some(())
     }
 
     /// Writes the answers for the final target's types, smallest first. Those beyond `MAX_REFERENCED_BYTES` are
-    /// computed at query time.
+    /// computed at query time. `chain` is empty if `last` is the queried name.
     fn put_target_answers(
         &mut self,
         chain: &[RRsetRef<'_>],
         chain_bytes: usize,
         last: &Entry<'_>,
         bytes: &mut Vec<u8>,
-    ) {
-        let size = |(rdtype, _)| (chain_bytes + uncompressed_len(last, rdtype), rdtype);
-        let mut sizes: Vec<(usize, u16)> = last.answers().map(size).collect();
-        sizes.sort_unstable();
+    ) -> Option<()> {
+        let qname = chain.first().map_or(last.name, |alias| alias.owner);
+        let mut answers = Vec::new();
+        for (rdtype, _) in last.answers() {
+            let addresses = self.service_addresses(last, rdtype)?;
+            let mut size: usize = addresses.iter().filter(|rrset| rrset.owner() != qname).map(GlueRef::wire_len).sum();
+            if !chain.is_empty() {
+                size += chain_bytes + uncompressed_len(last, rdtype);
+            }
+            answers.push((size, rdtype, addresses));
+        }
+        answers.sort_unstable_by_key(|(size, rdtype, _)| (*size, *rdtype));
         let mut referenced_bytes = 0;
-        for (size, rdtype) in sizes {
+        for (size, rdtype, addresses) in answers {
             referenced_bytes += size;
             if referenced_bytes > MAX_REFERENCED_BYTES {
                 put_computed(bytes, rdtype);
@@ -316,9 +349,11 @@ impl<'a> Linker<'a> {
             let (_, ttl_s, rdatas) = decode_rrset(last, rdtype);
             let rdatas = rdatas.iter().map(Vec::as_slice).collect();
             let rrset = RRsetRef { owner: last.name, rdtype, ttl_s, rdatas };
-            let count = self.begin_chain(chain) + self.add(&rrset, false);
-            self.put(bytes, rdtype, AUTHORITATIVE, [count, 0, 0], false);
+            let count = self.begin_chain(qname, chain) + self.add(&rrset, chain.is_empty());
+            let counts = self.add_optional(&addresses, qname, [count, 0, 0]);
+            put_answer(bytes, rdtype, &self.encoder.parts(AUTHORITATIVE, counts, false, &self.trims));
         }
+        Some(())
     }
 
     /// Follows a CNAME chain and records its dependencies. Returns `None` if Python must resolve it.
@@ -341,8 +376,8 @@ impl<'a> Linker<'a> {
     }
 
     /// Starts an answer with the chain's CNAME records and returns their count.
-    fn begin_chain(&mut self, chain: &[RRsetRef<'_>]) -> u16 {
-        self.encoder.begin(chain[0].owner, true);
+    fn begin_chain(&mut self, qname: &[u8], chain: &[RRsetRef<'_>]) -> u16 {
+        self.encoder.begin(qname, true);
         chain.iter().enumerate().map(|(index, alias)| self.add(alias, index == 0)).sum()
     }
 
@@ -380,10 +415,10 @@ pub fn parent(name: &[u8]) -> Option<&[u8]> {
 }
 
 /// Returns whether `name` equals `other` or is below it.
-fn is_subdomain(name: &[u8], other: &[u8]) -> bool {
+pub fn is_subdomain(name: &[u8], other: &[u8]) -> bool {
     let mut name = Some(name);
     while let Some(found) = name.filter(|name| name.len() >= other.len()) {
-        if found == other {
+        if found.eq_ignore_ascii_case(other) {
             return true;
         }
         name = parent(found);

@@ -47,6 +47,11 @@ pub struct Tables {
 #[pymethods]
 impl Tables {
     #[new]
+    #[pyo3(signature = (
+        payload_bytes, computed_types, counted_types, not_authoritative, not_ready, threads, computed,
+        *, minimal_responses = false, rotate_addresses = false
+    ))]
+    #[allow(clippy::too_many_arguments)]
     fn new(
         payload_bytes: usize,
         computed_types: Vec<u16>,
@@ -55,12 +60,16 @@ impl Tables {
         not_ready: (u16, Vec<u8>),
         threads: usize,
         computed: Py<PyAny>,
+        minimal_responses: bool,
+        rotate_addresses: bool,
     ) -> PyResult<Self> {
         catch_panic(|| {
             let threads = threads + 1;
             let error_response = |(flags, option): (u16, Vec<u8>)| ErrorResponse { flags, option: option.into() };
             let policy = Policy {
                 payload: payload_bytes,
+                minimal_responses,
+                rotate_addresses,
                 computed: computed_types.into(),
                 out_of_zone: new_counters(threads, counted_types.len() + 1),
                 qtypes: QtypeIndex::new(&counted_types),

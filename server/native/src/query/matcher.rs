@@ -6,6 +6,7 @@
 
 use crate::name::Name;
 use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
+use crate::record::service_target_offset;
 use crate::table::entry::Answer;
 use crate::table::{Catalog, QueryCounters, ThreadCounters, Zone};
 
@@ -16,6 +17,8 @@ const UDP_DEFAULT_LIMIT: usize = 512;
 const TCP_LIMIT: usize = 65535;
 const TRUNCATED: u16 = 0x0200;
 const RESPONSE: u16 = 0x8000;
+const TYPE_A: u16 = 1;
+const TYPE_AAAA: u16 = 28;
 const TYPE_OPT: u16 = 41;
 const TYPE_DS: u16 = 43;
 
@@ -45,6 +48,8 @@ pub struct Policy {
     pub payload: usize,
     /// QTYPEs that are never precompiled.
     pub computed: Box<[u16]>,
+    pub minimal_responses: bool,
+    pub rotate_addresses: bool,
     pub qtypes: QtypeIndex,
     pub not_authoritative: ErrorResponse,
     pub not_ready: ErrorResponse,
@@ -106,6 +111,29 @@ impl Query {
     }
 }
 
+/// Rotates the address records of the answer section, which starts at `pos`, by the message ID.
+fn rotate_addresses(response: &mut [u8], mut pos: usize, qtype: u16) {
+    let u16_at = |pos: usize| usize::from(u16::from_be_bytes([response[pos], response[pos + 1]]));
+    let (id, mut run, mut count) = (u16_at(0), 0..0, 0);
+    for _ in 0..u16_at(6) {
+        let start = pos;
+        while let length @ 1..=63 = response[pos] {
+            pos += usize::from(length) + 1;
+        }
+        pos += if response[pos] == 0 { 1 } else { 2 };
+        // An uncompressed owner can be the target of a pointer, so its record must not move.
+        let is_movable = pos == start + 2 && u16_at(pos) == usize::from(qtype);
+        pos += 10 + u16_at(pos + 8);
+        if is_movable {
+            (run, count) = if run.end == start { (run.start..pos, count + 1) } else { (start..pos, 1) };
+        }
+    }
+    if count > 1 {
+        let shift = run.len() / count * (id % count);
+        response[run].rotate_left(shift);
+    }
+}
+
 /// Per-thread state for answering queries.
 pub struct Matcher {
     name: Name,
@@ -146,12 +174,20 @@ impl Matcher {
         if (qtype == TYPE_DS && skipped == 0) || (query.dnssec_ok && zone.signed) {
             return None;
         }
-        let answer = find(&self.name, zone, qtype)?;
+        let mut answer = find(&self.name, zone, qtype)?;
         if answer.computed {
             return None;
         }
         policy.qtypes.add(&zone.counters[self.thread], qtype);
+        if policy.minimal_responses && answer.counts[1] == 0 && service_target_offset(qtype).is_some() {
+            if let Some(trim) = answer.trims().last() {
+                (answer.body, answer.counts) = (&answer.body[..trim.size], trim.counts);
+            }
+        }
         let length = self.put_response(buffer, &query, &answer, zone, policy);
+        if policy.rotate_addresses && matches!(qtype, TYPE_A | TYPE_AAAA) {
+            rotate_addresses(&mut buffer[..length], query.end, qtype);
+        }
         Some(Response { length, query })
     }
 
