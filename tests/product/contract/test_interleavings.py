@@ -17,6 +17,7 @@ from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 
+from tests.effort import effort
 from tests.product.contract.driver import Driver
 from tests.product.contract.in_process import InProcessProduct
 from tests.product.contract.model import ONE, TWO
@@ -178,4 +179,4 @@ def test_conflicts_revocations_and_class_removal_match_model(seed: int) -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 def test_long_random_sequence_matches_model() -> None:
-    _run_machine(2, 120, 200)
+    _run_machine(effort(1, full=2), effort(50, full=120), effort(50, full=200), derandomize=True)
