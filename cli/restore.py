@@ -128,7 +128,9 @@ async def _preflight(client: Client, backup: Objects, prune: bool, sources: bool
                         f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
                     )
             elif _is_terminating(current) and not _is_terminating(saved):
-                problems.append(f"{ref.kind} {key} is terminating; wait until it is deleted")
+                problems.append(
+                    f"{ref.kind} {key} is terminating; wait until it is deleted, or fix what blocks its deletion"
+                )
             elif ref in REPLACED and ref != ZONE_UNITS and current["spec"] != saved["spec"]:
                 try:
                     with suppress(Conflict):

@@ -22,7 +22,7 @@ from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Q
 from controllers.probe.client import TIMEOUT_S, BoundedDnsClient, DnsClient
 from controllers.probe.delegation import system_resolvers
 from controllers.providers.hosted.config import Intervals
-from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, build_desired
+from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, RecordKey, build_desired
 from controllers.runtime.controller import Controller, Requeue
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
@@ -129,7 +129,10 @@ class AliasResolver:
             zone.targets = {name: zone.targets.get(name) or _Target() for name in names}
             zone.parts = zone.resolved = parts
             if names:
-                zone.resolved = tuple(tuple(_with_addresses(item, domain, zone) for item in items) for items in parts)
+                declared = {item.record_key for items in parts for item in items if not item.source.deletion_requested}
+                zone.resolved = tuple(
+                    tuple(_with_addresses(item, domain, zone, declared) for item in items) for items in parts
+                )
         return zone.resolved
 
     async def _refresh_zone(self, key: ObjectKey) -> Requeue | None:
@@ -160,7 +163,9 @@ def _alias_target(item: DesiredRecordSet) -> str | None:
     return None
 
 
-def _with_addresses(item: DesiredRecordSet, domain: Fqdn, zone: _ZoneAliases) -> DesiredRecordSet:
+def _with_addresses(
+    item: DesiredRecordSet, domain: Fqdn, zone: _ZoneAliases, declared: set[RecordKey]
+) -> DesiredRecordSet:
     name, source = _alias_target(item), item.source
     if not name:
         return item
@@ -180,6 +185,12 @@ def _with_addresses(item: DesiredRecordSet, domain: Fqdn, zone: _ZoneAliases) ->
     elif lookup.addresses:
         body = {source.type.field: source.type.model.build_body(lookup.addresses)}
         return replace(build_desired(source.model_copy(update=body), domain), source=source)
-    else:
+    elif all(RecordKey(source.name, each) in declared for each in ADDRESS_TYPES):
         return replace(item, entry=None, error="")
+    else:
+        problem = condition_false(
+            Reason.PROVIDER_UNAVAILABLE,
+            f"Alias target {name} has no {source.type} records. Any previous addresses are still served. "
+            "Change the target, or declare both an A and an AAAA RecordSet.",
+        )
     return replace(item, entry=None, error=problem.message, unresolved=problem)

@@ -150,6 +150,10 @@ def build_content(
     dispositions = tuple(
         tuple(_add_item(item, base, frozen, hosts, entries, owners) for item in items) for items in parts
     )
+    # A restore swaps a CNAME for an alias without a terminating item. Keep the CNAME until the alias resolves.
+    if unresolved := {item.source.name for item in _active_items(parts) if item.unresolved and item.source.allowed}:
+        cnames = [RecordKey(name, RecordType.CNAME) for name in unresolved - {key.name for key in entries}]
+        entries.update({key: base[key] for key in cnames if key in base})
     return SnapshotContent(entries, dispositions, blockers=blockers)
 
 

@@ -21,9 +21,14 @@ TTL_HISTORY: Final = f"{GROUP}/ttl-history"
 def read_ttl_history(manifest: ManifestObject | None, now: datetime) -> TtlHistory:
     """Return the stored history, or one that starts now if it is missing or invalid."""
     try:
-        return TtlHistory.model_validate_json(manifest.meta.annotations.get(TTL_HISTORY, "") if manifest else "")
+        history = TtlHistory.model_validate_json(manifest.meta.annotations.get(TTL_HISTORY, "") if manifest else "")
     except ValidationError:
         return TtlHistory(since_s=int(now.timestamp()))
+    if manifest is not None and manifest.meta.creation_timestamp:
+        created = datetime.fromisoformat(manifest.meta.creation_timestamp)
+        if created.timestamp() > history.since_s:  # Recreated from a backup, which lacks the later changes.
+            return TtlHistory(since_s=int(created.timestamp()), expiries=history.expiries).retire((), created)
+    return history
 
 
 def build_annotations(

@@ -86,3 +86,30 @@ async def test_unfinished_cname_chain_is_not_an_empty_answer() -> None:
     resolver.recursive = False
     lookups = await resolve_target(resolver, [RESOLVER], "lb.test")
     assert "incomplete" in lookups[RecordType.AAAA].error
+
+
+@pytest.mark.parametrize("terminating", [True, False], ids=["handover", "restore"])
+async def test_cname_stays_until_its_replacement_has_addresses(
+    env: Harness, monkeypatch: pytest.MonkeyPatch, terminating: bool
+) -> None:
+    resolver = FakeResolver(AAAA="2001:db8::1")
+    monkeypatch.setattr(NetworkDnsClient, "query", resolver.query)
+
+    def served() -> set[str]:
+        return {
+            each.type for each in env.servers["ns-a"].records(ObjectKey(TEAM, "zone")).values() if each.name == "www"
+        }
+
+    old = item("www", claim="old", type="CNAME", a=None, cname={"target": "old.test"})
+    new = item("www", claim="new", a=None, options={"alias": {"dnsName": "lb.test"}})
+    await env.start_servers("ns-a")
+    await env.zone_class(parameters={**PARAMETERS, "resolvers": [str(RESOLVER)]})
+    await env.unit("zone", [old])
+    await env.wait_until(lambda: env.is_programmed("zone", "old"))
+    await env.edit("zone", [new, item("marker"), *([{**old, "deletionRequested": True}] if terminating else [])])
+    await env.wait_until(lambda: env.has_reason(env.programmed("zone", "new"), "False", "ProviderUnavailable"))
+    await env.wait_until(lambda: env.is_programmed("zone", "marker"))
+    assert served() == {"CNAME"}
+
+    resolver.addresses = {"A": "192.0.2.1"}
+    await env.wait_until(lambda: served() == {"A"})
