@@ -328,6 +328,7 @@ def with_health(
     if not unmet:
         return primary
     current = [each for each in unmet if each.observed_generation == generation]
+    current.sort(key=lambda each: each.status is not _F)  # False explains more than Unknown.
     failed = [each for each in current if each.status is _F and each.reason not in _SELF_RESOLVING_REASONS]
     cause, kind = (failed or current or unmet)[0], STALLED if failed else RECONCILING
     health = Condition(

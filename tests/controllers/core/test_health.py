@@ -30,3 +30,12 @@ def test_health_is_derived_stable_and_records_no_event(given: list[dict[str, Any
     assert " ".join(f"{each.type}/{each.reason}" for each in after[len(given) :]) == expected
     assert with_health(after, 1, after) == after
     assert changed_conditions(before, after) == []
+
+
+def test_reconciling_reports_the_false_condition_before_an_unknown_one() -> None:
+    given = [
+        condition("Accepted", "Unknown", "Reconciling"),
+        condition("Programmed", "False", "ProviderChangeDeferred"),
+    ]
+    health = with_health([Condition.model_validate({**each, "observedGeneration": 1}) for each in given], 1, ())[-1]
+    assert (health.type, health.reason) == ("Reconciling", "ProviderChangeDeferred")
