@@ -451,7 +451,7 @@ class SnapshotPublisher:
         intact = existing is not None and _is_intact(existing, history) and main.meta.uid in existing.meta.owner_uids
         discarded = self._serials.discarded_serial(existing, recovered=history.generation is None) if existing else None
         if existing is not None and same and intact and discarded is None:
-            history.generation = existing.meta.generation
+            history.uid, history.generation = existing.meta.uid, existing.meta.generation
             return existing
         previous = existing.spec.serial if existing is not None else history.serial
         domain = main.spec.zone.domain_name
@@ -470,7 +470,7 @@ class SnapshotPublisher:
         )
         manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset, annotations)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
-        history.generation, history.serial = manifest.meta.generation, serial
+        history.uid, history.generation, history.serial = manifest.meta.uid, manifest.meta.generation, serial
         if not same:
             history.advance(layout.digest, serial, layout.entries, (page.name for page in layout.pages))
         elif not intact:
@@ -492,7 +492,7 @@ def _is_intact(manifest: ManifestObject, history: SnapshotHistory) -> bool:
     """Return whether the manifest is unmodified since this controller wrote it, or a server has verified it."""
     generation = manifest.meta.generation
     if history.generation is not None:
-        return generation == history.generation
+        return (manifest.meta.uid, generation) == (history.uid, history.generation)
     return any(
         report.state is ServerState.SERVING
         and (report.observed_generation, report.digest) == (generation, manifest.spec.digest)

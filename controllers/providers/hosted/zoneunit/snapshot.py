@@ -297,12 +297,14 @@ class SnapshotHistory:
         digest: Digest of the latest snapshot; empty before the first.
         entries: Content of the latest snapshot, or None if unknown.
         generation: Manifest generation verified to contain that snapshot, if any.
+        uid: UID of that manifest. A re-created manifest can reach the same generation.
         seen_generation: Manifest generation at which revision 0 was found.
     """
 
     digest: str = ""
     serial: int | None = None
     generation: int | None = None
+    uid: str = ""
     entries: SnapshotEntries | None = field(default_factory=dict)
     page_names: frozenset[str] = frozenset()
     revision: int = 0
