@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
+import socketserver
 import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -93,12 +94,20 @@ async def test_client_sends_a_request_only_to_a_trusted_server(
     context.load_cert_chain(pair.certificate, pair.key)
     received = bytearray()
 
-    async def reject(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        received.extend(await reader.read(65536))
-        writer.write(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
-        writer.transport.abort()
+    class Reject(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            self.request.settimeout(10)
+            with suppress(OSError), context.wrap_socket(self.request, server_side=True) as connection:
+                received.extend(connection.recv(65536))
+                connection.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
 
-    async with await asyncio.start_server(reject, "127.0.0.1", 0, ssl=context) as server:
-        with suppress(BadRequest, Unavailable, CloudflareError):
-            await client(f"127.0.0.1:{server.sockets[0].getsockname()[1]}", ca)
+    # An asyncio server would leak the connections whose handshake is unfinished when the test ends.
+    with socketserver.TCPServer(("127.0.0.1", 0), Reject) as server:
+        serving = asyncio.get_running_loop().run_in_executor(None, server.serve_forever, 0.01)
+        try:
+            with suppress(BadRequest, Unavailable, CloudflareError):
+                await client(f"127.0.0.1:{server.server_address[1]}", ca)
+        finally:
+            await asyncio.to_thread(server.shutdown)
+            await serving
     assert bool(received) == trusted
