@@ -21,13 +21,13 @@ from tests.product.server_process import run_server
 async def test_record_set_is_not_healthy_until_programmed(harness: Harness) -> None:
     www = claim("www", "A", "192.0.2.1")
     await harness.set_up(www)
-    rival = await harness.apply(claim("www", "CNAME", "example.net").manifest())
-    assert rival["status"] == {"observedGeneration": 0}
-    name = rival["metadata"]["name"]
+    second = await harness.apply(claim("www", "CNAME", "example.net").manifest())
+    assert second["status"] == {"observedGeneration": 0}
+    name = second["metadata"]["name"]
     await harness.until_condition(RECORD_SETS, name, "Stalled", "True", "RecordSetConflict")
     await harness.delete(RECORD_SETS, www.name)
-    rival = await harness.until_programmed(RECORD_SETS, name)
-    assert [each["type"] for each in rival["status"]["conditions"]] == ["Accepted", "Programmed"]
+    second = await harness.until_programmed(RECORD_SETS, name)
+    assert [each["type"] for each in second["status"]["conditions"]] == ["Accepted", "Programmed"]
 
 
 async def test_records_below_a_delegation_are_reported_as_hidden(harness: Harness) -> None:
