@@ -181,7 +181,7 @@ def build_header(parameters: Parameters, domain: Fqdn) -> ZoneHeader:
             expire=soa.expire,
             minimum=DEFAULT_NEGATIVE_TTL_S if negative is None else negative,
             ttl=soa.ttl,
-            nsTTL=soa.ns_ttl,
+            ns_ttl=soa.ns_ttl,
             min_serial=soa.min_serial,
         ),
         name_servers=tuple(
