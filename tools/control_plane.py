@@ -9,9 +9,11 @@ from __future__ import annotations
 import base64
 import json
 import os
+import re
 import secrets
 import socket
 import ssl
+import subprocess
 import urllib.error
 import urllib.request
 from collections.abc import Iterator, Sequence
@@ -57,7 +59,10 @@ class ControlPlane:
         self.write_kubeconfig(self.kubeconfig, self.token)
         etcd_args = self._etcd_args(f"http://{HOST}:{peer_port}")
         self.etcd = ManagedProcess([programs / "etcd", *etcd_args], folder / "etcd.log")
-        self.api = ManagedProcess([programs / "kube-apiserver", *self._api_args()], folder / "kube-apiserver.log")
+        self.api = ManagedProcess(
+            [programs / "kube-apiserver", *self._api_args(), *_feature_gates(programs / "etcd")],
+            folder / "kube-apiserver.log",
+        )
         controllers = [f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}", "--secure-port=0"]
         self.controllers = ManagedProcess(
             [programs / "kube-controller-manager", *controllers, "--leader-elect=false"],
@@ -239,3 +244,14 @@ def _private_key() -> bytes:
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     form = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     return key.private_bytes(*form)
+
+
+def _feature_gates(etcd: Path) -> list[str]:
+    """Disable streaming lists if etcd lacks watch progress requests.
+
+    Otherwise a watch without a resourceVersion waits for a cache update that may never come, and then fails.
+    """
+    output = subprocess.check_output([etcd, "--version"], text=True)
+    version = tuple(map(int, re.findall(r"\d+", output)[:3]))
+    supported = (3, 4, 31) <= version < (3, 5) or version >= (3, 5, 13)
+    return [] if supported else ["--feature-gates=WatchList=false"]

@@ -67,8 +67,6 @@ class WatchStream:
         """Return the next event's type and object, or fail on timeout."""
         line = await asyncio.wait_for(self._response.content.readline(), TIMEOUT_S)
         assert line, "the stream ended"
-        if b"storage feature RequestWatchProgress is disabled" in line:
-            pytest.skip("kube-apiserver needs etcd 3.4.31 or 3.5.13 for streaming lists; set DNS_API_TOOLS")
         event = orjson.loads(line)
         return event["type"], event["object"]
 
@@ -120,6 +118,8 @@ class RestClient:
     async def watch(self, path: str, *, accept: str = JSON, **query: str) -> AsyncIterator[WatchStream]:
         parameters = {"watch": "true", **query}
         async with self._session.get(self.url + path, params=parameters, headers={"Accept": accept}) as response:
+            if response.status == 422 and "unless the WatchList feature gate is enabled" in await response.text():
+                pytest.skip("kube-apiserver needs etcd 3.4.31 or 3.5.13 for streaming lists; set DNS_API_TOOLS")
             assert response.status == 200, await response.text()
             try:
                 yield WatchStream(response)
