@@ -201,6 +201,6 @@ async def test_domain_can_be_reused_after_zone_deletion(harness: Harness) -> Non
 
 async def test_zone_unit_cannot_be_deleted_while_zone_exists(harness: Harness) -> None:
     await harness.set_up(WWW)
-    with pytest.raises(Forbidden, match="its Zone"):
+    with pytest.raises(Forbidden, match="in use by Zone"):
         await harness.delete(ZONE_UNITS, ZONE)
     harness.assert_answered([WWW])

@@ -195,6 +195,8 @@ async def test_watch_sends_initial_events_end_bookmark_by_default(
     rest: RestClient, namespace: str, version: str
 ) -> None:
     path = config_maps(namespace)
+    async with rest.watch(path, sendInitialEvents="false", resourceVersionMatch="NotOlderThan"):
+        pass  # Skips the test if the server does not support streaming lists.
     (await rest.post(path, config_map("a"))).ok()
     await rest.wait_until(f"{path}/a?resourceVersion=0", lambda reply: reply.code == 200)  # Wait for the watch cache.
     query = {"allowWatchBookmarks": "true", "resourceVersion": version, "fieldSelector": "metadata.name=a"}
