@@ -114,6 +114,12 @@ test-pure: setup ## Run the name server tests without the native data plane
 test-gitops: setup ## Check status with kstatus and the Argo CD health check (needs Go)
 	@$(BIN)/python -m pytest -q tests/controllers/core/check_gitops.py
 
+.PHONY: test-interop
+test-interop: setup ## Run the acceptance checks against third-party programs, or those in TESTS (needs Go)
+	@tools/system-packages tests/interop/system-packages.txt
+	@$(INSTALL) --requirements pyproject.toml --extra interop
+	@$(BIN)/python -m pytest -v --timeout=1800 $(or $(TESTS),tests/interop/check_*.py)
+
 .PHONY: docs
 docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
 	@$(BIN)/python -m mkdocs build --strict

@@ -1,0 +1,1 @@
+"""Acceptance checks against third-party programs. Run them with `make test-interop`."""
