@@ -197,9 +197,7 @@ class NetworkDnsClient:
     ) -> dns.message.Message | Answer:
         try:
             return await self._query_with_fallback(server, query, timeout_s)
-        except dns.exception.Timeout:
-            return TIMED_OUT
-        except OSError:
+        except OSError:  # Includes TimeoutError.
             return TIMED_OUT
         except (dns.exception.DNSException, EOFError):
             return MALFORMED
@@ -209,12 +207,15 @@ class NetworkDnsClient:
     ) -> dns.message.Message:
         await self._rate_limiter.acquire(server)
         try:
-            async with _socket_semaphore().acquire(_CURRENT_ROUND.get()), _open_udp_socket(server) as datagrams:
+            async with (
+                _socket_semaphore().acquire(_CURRENT_ROUND.get()),
+                _open_udp_socket(server) as datagrams,
+                asyncio.timeout(timeout_s),  # dnspython's own timeout can lose a cancellation on Python 3.11.
+            ):
                 return await dns.asyncquery.udp(
                     query,
                     server.host,
-                    timeout_s,
-                    server.port,
+                    port=server.port,
                     ignore_unexpected=True,
                     ignore_errors=True,
                     ignore_trailing=True,

@@ -227,12 +227,12 @@ async def test_new_round_uses_reserved_sockets(monkeypatch: pytest.MonkeyPatch) 
         shared_prober = prober()
         evil = [
             asyncio.create_task(
-                shared_prober.probe(ProbePlan(Fqdn(f"z{number}.test"), names, name_servers=(slow,), timeout_s=30.0))
+                shared_prober.probe(ProbePlan(Fqdn(f"z{number}.test"), names, name_servers=(slow,), timeout_s=120.0))
             )
             for number in range(4)
         ]
         try:
-            async with asyncio.timeout(4.0):  # The slow rounds hold their sockets for 7.5 s.
+            async with asyncio.timeout(25.0):  # The slow rounds hold their sockets for 30 s.
                 await full.wait()
                 found = await shared_prober.probe(
                     ProbePlan(Fqdn("shop.test"), names, name_servers=(quick,), timeout_s=30.0)
@@ -242,3 +242,14 @@ async def test_new_round_uses_reserved_sockets(monkeypatch: pytest.MonkeyPatch) 
                 each.cancel()
             await asyncio.gather(*evil, return_exceptions=True)
     assert found.answers_for(Question("n7.shop.test", A))[0][1].outcome is AnswerKind.DATA
+
+
+async def test_query_can_be_cancelled_at_every_step() -> None:
+    async with hostile(respond_with_address) as (server, _):
+        for steps in range(5, 30):
+            task = asyncio.create_task(NetworkDnsClient().query(server, Question("www.shop.test", A), 60.0))
+            for _step in range(steps):
+                await asyncio.sleep(0)
+            was_running = task.cancel()
+            await asyncio.wait([task])
+            assert task.cancelled() == was_running

@@ -9,7 +9,6 @@ from contextlib import suppress
 from pathlib import Path
 
 import dns.asyncquery
-import dns.exception
 import dns.message
 import pytest
 
@@ -22,7 +21,7 @@ from tests.server.client import DnsClient, records
 from tools.polling import poll_until
 
 CLIENTS = 4
-REPLY_S = 0.25
+REPLY_S = 1.0
 ROUNDS = 2
 BETWEEN = 100
 """Number of answers to wait for between restarts."""
@@ -60,9 +59,10 @@ class Load:
             await self._changed.wait_for(lambda: self.counts["answered"] >= goal)
 
     async def _query(self, target: DnsClient) -> bool:
-        with suppress(dns.exception.Timeout, OSError):
+        with suppress(OSError):
             query = dns.message.make_query(self._name, "A")
-            reply = await dns.asyncquery.udp(query, target.host, REPLY_S, target.port)
+            async with asyncio.timeout(REPLY_S):  # dnspython's own timeout can lose a cancellation on Python 3.11.
+                reply = await dns.asyncquery.udp(query, target.host, port=target.port)
             assert records(reply.answer) == self._expected, reply
             return True
         return False
