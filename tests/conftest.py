@@ -16,9 +16,13 @@ from hypothesis import HealthCheck, settings
 
 from tests.effort import effort
 
-# A busy machine must not fail a property test.
+# A busy machine must not fail a property test. Only endurance runs draw new examples, so CI is reproducible.
 settings.register_profile(
-    "dns-api", max_examples=effort(30, full=200), deadline=None, suppress_health_check=[HealthCheck.too_slow]
+    "dns-api",
+    max_examples=effort(30, full=200),
+    deadline=None,
+    derandomize=bool(effort(1, full=0)),
+    suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("dns-api")
 

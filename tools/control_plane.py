@@ -11,13 +11,12 @@ import json
 import os
 import re
 import secrets
-import socket
 import ssl
 import subprocess
 import urllib.error
 import urllib.request
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,6 +27,7 @@ from kube.tls import client_context
 from standalone.up.kubeconfig import write_kubeconfig
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import poll_until
+from tools.ports import free_port
 from tools.process import ManagedProcess
 
 START_TIMEOUT_S: Final = 90.0
@@ -229,11 +229,7 @@ def binary_dir() -> Path | None:
 
 
 def free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
-        for each in sockets:
-            each.bind((HOST, 0))
-        return [int(each.getsockname()[1]) for each in sockets]
+    return [free_port() for _ in range(count)]
 
 
 def _base64(text: str) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 import subprocess
 import sys
 import threading
@@ -13,6 +12,7 @@ from typing import IO
 
 from tests.server.client import DnsClient
 from tools.fork import ForkedCommand
+from tools.ports import free_port as free_port
 
 ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0
@@ -116,19 +116,3 @@ class LineReader:
         with self._changed:
             self._ended = True
             self._changed.notify_all()
-
-
-def free_port() -> int:
-    """Return a port that is currently free for both UDP and TCP."""
-    while True:
-        with (
-            socket.socket(socket.AF_INET, socket.SOCK_STREAM) as tcp,
-            socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp,
-        ):
-            tcp.bind(("127.0.0.1", 0))
-            port = int(tcp.getsockname()[1])
-            try:
-                udp.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            return port

@@ -12,9 +12,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from server.config import Address
-from server.listening.sockets import open_dns_sockets
 from tests.server.client import DnsClient
+from tools.ports import free_port as free_port
 
 ROOT = Path(__file__).resolve().parents[2]
 START_TIMEOUT_S = 60.0
@@ -33,13 +32,6 @@ class ServerProcess:
     def stop(self) -> int:
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(STOP_TIMEOUT_S)
-
-
-def free_port() -> int:
-    """Return a port that is currently free for both UDP and TCP."""
-    pair = open_dns_sockets(Address("127.0.0.1", 0))
-    pair.close()
-    return pair.address.port
 
 
 @contextmanager

@@ -18,6 +18,7 @@ import dns.exception
 import dns.message
 
 from controllers.probe.address import Address
+from tools.ports import free_port as free_port
 
 START_S = 60.0
 END_S = 30.0
@@ -168,37 +169,12 @@ class ReferenceServer:
 async def run_reference_server(
     kind: str, folder: Path, zones: dict[str, str], host: str = "127.0.0.1", port: int = 0
 ) -> AsyncIterator[ReferenceServer]:
-    peer = ReferenceServer(kind, folder, host, port or free_port(host), dict(zones))
+    peer = ReferenceServer(kind, folder, host, port or free_port(), dict(zones))
     try:
         await peer.start()
         yield peer
     finally:
         await peer.stop()
-
-
-def free_port(*hosts: str) -> int:
-    """Return a port that is free for UDP and TCP on all the addresses."""
-    host = hosts[0] if hosts else "127.0.0.1"
-    while True:
-        with socket.socket(_family(host), socket.SOCK_STREAM) as first:
-            first.bind((host, 0))
-            port = int(first.getsockname()[1])
-        if all(_is_free(host, port) for host in hosts or ("127.0.0.1",)):
-            return port
-
-
-def _is_free(host: str, port: int) -> bool:
-    for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
-        with socket.socket(_family(host), kind) as each:
-            try:
-                each.bind((host, port))
-            except OSError:
-                return False
-    return True
-
-
-def _family(host: str) -> socket.AddressFamily:
-    return socket.AF_INET6 if ":" in host else socket.AF_INET
 
 
 @contextmanager

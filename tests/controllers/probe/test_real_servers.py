@@ -94,7 +94,7 @@ async def test_unresponsive_server_does_not_affect_other_servers(tmp_path: Path)
 
 async def test_discovery_combines_delegation_and_apex_ns_records(tmp_path: Path) -> None:
     hosts = ["127.0.1.1", "127.0.1.2", "127.0.1.3"]
-    port = free_port(*hosts)
+    port = free_port()
     # ns3 is in the apex NS records but not in the delegation.
     body = "ns1 IN A 127.0.1.2\nns3 IN A 127.0.1.3\n"
     own = zone_text(ZONE, body, names=("ns1", "ns3"))

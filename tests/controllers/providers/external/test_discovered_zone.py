@@ -21,7 +21,7 @@ def parent_records(*names: str) -> str:
 
 
 async def test_name_servers_are_rediscovered_on_each_probe(tmp_path: Path) -> None:
-    port = free_port(PARENT, FIRST, SECOND)
+    port = free_port()
     www = "www IN A 192.0.2.1\n"
     one = f"ns1 IN A {FIRST}\n{www}"
     two = f"ns1 IN A {FIRST}\nns2 IN A {SECOND}\n"
