@@ -258,6 +258,8 @@ async def test_invalid_payload_is_not_sent_to_the_webhook(world: World) -> None:
 
 async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
     world.webhook.handler = hang
+    spec = provider_spec(world.webhook.declaration(timeoutSeconds=7))
+    await world.client.patch_merge(PROVIDERS, {"spec": spec}, name=PROVIDER["name"])
     stuck = [f"stuck-{number}" for number in range(8)]
     for name in stuck:
         await world.zone(name)
@@ -266,7 +268,7 @@ async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
         await asyncio.sleep(0.01)
     await world.zone("free")
     await world.claim("free-www", None, zone="free")
-    await asyncio.wait_for(world.until_item("free-www", lambda _: True, zone="free"), 1.5)
+    await asyncio.wait_for(world.until_item("free-www", lambda _: True, zone="free"), 5)
     for name in stuck:
         await world.until_accepted_is(f"{name}-www", ("Unknown", "ProviderConversionUnavailable"))
 
