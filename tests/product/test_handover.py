@@ -58,3 +58,19 @@ async def test_random_handovers_produce_no_negative_answer(harness: Harness) -> 
     async with asyncio.TaskGroup() as tasks:
         for index in range(NAMES):
             tasks.create_task(exercise(index))
+
+
+async def test_addresses_stay_until_their_cname_is_admitted_and_resolves(harness: Harness) -> None:
+    ipv4, ipv6 = claim("www", "A", "192.0.2.1"), claim("www", "AAAA", "2001:db8::1")
+    cname = claim("www", "CNAME", f"target.{harness.domain}")
+    await harness.set_up(ipv4, ipv6)
+    await harness.apply(cname.manifest())
+    for each in (ipv4, ipv6):
+        await harness.delete(RECORD_SETS, each.name)
+        await harness.until_exists(RECORD_SETS, each.name, lambda obj: f"{cname.name} blocks" in str(obj["status"]))
+        harness.assert_answered([ipv4, ipv6])
+    await harness.until_exists(RECORD_SETS, cname.name, lambda obj: "must resolve" in str(obj["status"]))
+    await harness.publish(claim("target", "A", "192.0.2.2"))
+    await harness.until_programmed(RECORD_SETS, cname.name)
+    await harness.until_deleted(RECORD_SETS, ipv4.name)
+    assert "192.0.2.2" in await resolve(harness, "www")

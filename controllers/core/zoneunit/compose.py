@@ -98,6 +98,7 @@ class Composition:
         parts: The desired specs by part number, or None to leave the ZoneUnits unchanged.
         change_set: The unconfirmed changes that the change guard applies to.
         blocked: The RecordSets whose changes the guard blocks.
+        held: The RecordSets whose deletion waits for a replacement until `handover_cutoff` passes it.
         fenced: The RecordSets whose provider result belongs to a previous object with the same name.
     """
 
@@ -112,6 +113,7 @@ class Composition:
     blocked: frozenset[ObjectKey] = frozenset()
     inventory: WithdrawalInventory = EMPTY_INVENTORY
     fenced: frozenset[ObjectKey] = frozenset()
+    held: frozenset[ObjectKey] = frozenset()
 
 
 Claims = Mapping[ObjectKey, RecordSet]
@@ -274,13 +276,17 @@ def _compose_deletions_only(
 ) -> Composition:
     """Apply only RecordSet deletions, which proceed even if the Zone is missing or rejected.
 
-    The change guard applies only if `cache` is given.
+    If `cache` is given, the Zone may recover: the change guard applies, and deletions wait for their replacements.
     """
     items: Items = {}
     for key, item in current.items.items():
         if not current.is_deleted(key):
             deleting = key in claims and claims[key].meta.deleting
             items[key] = _with_deletion_requested(item) if deleting else item
+    if cache is not None and _is_atomic(inputs):
+        held = _awaiting_successor(current, items, claims, (key for key in claims if key not in items))
+        items.update((key, current.items[key]) for key in held)
+        results = {**results, **held}
     change_set = _guarded_change_set(inputs, current, items, claims, cache) if cache is not None else None
     if blocked := _blocked_results(change_set, inputs):
         items.update((key, current.items[key]) for key in blocked)
@@ -349,6 +355,7 @@ class _ZoneComposer:
     def run(self) -> Composition:
         changed = self._carry_over()
         additions = [claim for key, claim in self.claims.items() if key not in self.items and not claim.meta.deleting]
+        held: Results = {}
         if additions or (changed and self.cache.has_pair_rules):
             owners = self._build_owner_index()
             self._apply_updates(changed, owners)
@@ -372,6 +379,7 @@ class _ZoneComposer:
             needs_finalizer=needs_finalizer,
             change_set=change_set,
             blocked=frozenset(blocked),
+            held=frozenset(key for key in held if not _is_generated(self.claims[key])),
         )
 
     def _add_fences(self, changed: Iterable[UnitRecordSet]) -> None:
@@ -383,40 +391,39 @@ class _ZoneComposer:
 
     def _build_owner_index(self) -> OwnerIndex:
         return build_owner_index(
-            self.items.values(), self.claims, self.cache.pair_validator(), atomic_replacement=self._is_atomic
+            self.items.values(), self.claims, self.cache.pair_validator(), atomic_replacement=_is_atomic(self.inputs)
         )
-
-    @property
-    def _is_atomic(self) -> bool:
-        return bool(contracts_of(self.inputs)[1].version.zone_unit.atomic_replacement)
 
     def _is_released(self, item: UnitRecordSet) -> bool:
         """Return whether a terminating item may have a successor, so that a recreated RecordSet must not revive it."""
-        if not item.deletion_requested or not self._is_atomic:
+        if not item.deletion_requested or not _is_atomic(self.inputs):
             return False
         return any(each.name == item.name and each.key != item.key for each in self.migrated.items.values()) or any(
             each.spec.name == item.name and each.key != item.key for each in self.claims.values()
         )
 
-    def _hold_deletions(self, additions: Iterable[RecordSet]) -> set[ObjectKey]:
-        """Keep generated records until their endpoint's change to or from a CNAME is admitted, and return their keys.
+    def _hold_deletions(self, additions: Iterable[RecordSet]) -> Results:
+        """Keep records until their replacement is admitted, and return the conditions of their RecordSets.
 
-        An endpoint deletes its A and AAAA RecordSets one at a time, and other RecordSets may block its CNAME.
+        A CNAME waits for both A and AAAA, which are deleted one at a time. A user may never delete the second one, so
+        only generated records are kept indefinitely.
         """
-        waiting = {source: claim for claim in additions if claim.key not in self.items and (source := _source(claim))}
-        if not waiting or not self._is_atomic:
-            return set()
+        waiting = [
+            claim.key
+            for claim in additions
+            if claim.key not in self.items
+            and (_is_generated(claim) or self.results[claim.key].reason is Reason.RECORD_SET_CONFLICT)
+        ]
+        if not waiting or not _is_atomic(self.inputs):
+            return {}
         replaced = {key for each in find_replacements(self.items.values()) for key in each.old}
-        held = set()
-        for key, item in self.migrated.items.items():
-            claim = self.claims.get(key)
-            if claim is None or item.deletion_requested or not item.allowed or not self.items[key].deletion_requested:
-                continue
-            successor = waiting.get(_source(claim))
-            if successor is not None and key not in replaced and involves_cname(item.type, successor.spec.type):
-                held.add(key)
-                self.items[key] = item
-                self.results[key] = condition_unknown(Reason.RECONCILING, replacement_blocked(successor.key).message)
+        held, cutoff = {}, self.inputs.handover_cutoff
+        for key, result in _awaiting_successor(self.migrated, self.items, self.claims, waiting).items():
+            claim = self.claims[key]
+            is_recent = cutoff is not None and (claim.meta.deletion_timestamp or "") > cutoff
+            if key not in replaced and (is_recent or _is_generated(claim)):
+                self.items[key] = self.migrated.items[key]
+                self.results[key] = held[key] = result
         return held
 
     def _apply_guard(self) -> tuple[GuardedChangeSet | None, Results]:
@@ -509,12 +516,36 @@ class _ZoneComposer:
         )
 
 
+def _is_atomic(inputs: ZoneInputs) -> bool:
+    storage = inputs.versions.storage
+    return isinstance(storage, Contract) and bool(storage.version.zone_unit.atomic_replacement)
+
+
+def _awaiting_successor(
+    current: MergedZoneUnit, desired: Items, claims: Claims, waiting: Iterable[ObjectKey]
+) -> Results:
+    """Return a condition for each new deletion that a `waiting` RecordSet from the same source would replace."""
+    successors: dict[tuple[str, ...], list[RecordSet]] = {}
+    for key in waiting:
+        if not claims[key].meta.deleting:
+            successors.setdefault(_source(claims[key]), []).append(claims[key])
+    return {
+        key: condition_unknown(Reason.RECONCILING, replacement_blocked(successor.key).message)
+        for key, item in desired.items()
+        if item.deletion_requested and item.allowed and not current.items[key].deletion_requested
+        for successor in successors.get(_source(claims[key]), ())
+        if item.type is successor.spec.type or involves_cname(item.type, successor.spec.type)
+    }
+
+
+def _is_generated(claim: RecordSet) -> bool:
+    return OWNER_NAME_LABEL in claim.meta.labels
+
+
 def _source(claim: RecordSet) -> tuple[str, ...]:
-    """Identify the endpoint and DNS name that a RecordSet was generated for. Empty if it was not generated."""
-    labels = claim.meta.labels
-    if OWNER_NAME_LABEL not in labels:
-        return ()
-    return claim.meta.namespace, labels.get(OWNER_NAMESPACE_LABEL, ""), labels[OWNER_NAME_LABEL], claim.spec.name
+    """Identify a RecordSet's namespace and DNS name, and the endpoint that it was generated for, if any."""
+    owner = (claim.meta.labels.get(label, "") for label in (OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL))
+    return claim.meta.namespace, claim.spec.name, *owner
 
 
 def _is_composed(claim: RecordSet, item: UnitRecordSet) -> bool:

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final, TypeVar
 
 from controllers.api.condition import (
@@ -128,6 +128,8 @@ PROVISIONAL_STATUS_DELAY_S: Final = 1.0
 CONFLICT_RETRY_S: Final = 0.2
 REJECTED_RETRY_S: Final = 10.0
 MAX_COOLDOWN_S: Final = 2.0
+HANDOVER_GRACE: Final = timedelta(seconds=30)
+HANDOVER_POLL_S: Final = 5.0
 TIME_SLICE_S: Final = 0.02
 T = TypeVar("T")
 
@@ -191,6 +193,7 @@ class CoreReconciler:
         inputs = replace(inputs, authority=self._informers.directory.evaluate(inputs.zone))
         if (requests := conversion_requests(inputs, cache)) is not None:
             inputs = replace(inputs, conversion_results=self.conversions.submit(key, requests))
+        inputs = replace(inputs, handover_cutoff=format_time(self._wall_clock() - HANDOVER_GRACE))
         composition = compose(inputs, cache)
         remaining_s = self._batch_window.remaining_s(key, composition.change_set)
         if remaining_s and not composition.blocked:
@@ -218,7 +221,7 @@ class CoreReconciler:
             (_finalizer_retry_s(item) for item in (*finalizer_failures.values(), *removal_failures.values())),
             default=0.0,
         )
-        waits_s = (remaining_s, status_retry_s, finalizer_retry_s)
+        waits_s = (remaining_s, status_retry_s, finalizer_retry_s, HANDOVER_POLL_S if composition.held else 0.0)
         return min((Requeue(wait_s) for wait_s in waits_s if wait_s), key=lambda item: item.after_s, default=None)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:

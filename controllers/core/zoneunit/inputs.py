@@ -47,7 +47,8 @@ class ZoneInputs:
     """A snapshot of one zone and the objects that it depends on.
 
     `units` is sorted by part number, `waivers` is keyed by namespace and `withdrawal_versions` by version name.
-    While `batch_window_open` is true, changes subject to the change guard are deferred.
+    While `batch_window_open` is true, changes subject to the change guard are deferred. A deletion requested
+    after the timestamp `handover_cutoff` may wait for the other deletions that its replacement needs.
     """
 
     key: ObjectKey
@@ -61,6 +62,7 @@ class ZoneInputs:
     conversion_results: Mapping[ConversionKey, ConversionOutcome] = field(default_factory=dict)
     terminating_namespaces: frozenset[str] = frozenset()
     batch_window_open: bool = False
+    handover_cutoff: str | None = None
     withdrawals: tuple[RecordWithdrawal, ...] = ()
     waivers: Mapping[str, tuple[RecordWithdrawalWaiver, ...]] = field(default_factory=dict)
     withdrawal_versions: Mapping[str, Resolution] = field(default_factory=dict)

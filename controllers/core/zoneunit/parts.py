@@ -86,6 +86,8 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
 
 
 MAX_PART_BYTES: Final = 700 * 1024
+MAX_SHARED_PART_BYTES: Final = 1024 * 1024
+"""The size to which a part may grow to keep the types of a name together, so that one write can replace them all."""
 
 # Fixed JSON overhead per item: spec keys, a result with two conditions, and the managedFields of both.
 _SPEC_BYTES: Final = 160
@@ -123,14 +125,18 @@ def _first_fit(additions: Iterable[UnitRecordSet], parts: dict[int, list[UnitRec
     used = {part: sum(map(estimate_size_bytes, items)) for part, items in parts.items()}
     # A replacement joins the part of the item that it replaces, even a full one, so that one write carries both.
     vacated = {item.name: part for part in sorted(parts) for item in parts[part] if item.deletion_requested}
+    homes = {item.name: part for part in sorted(parts) for item in parts[part]}
     for item in additions:
         size = estimate_size_bytes(item)
         part = vacated.get(item.name)
+        if part is None and item.name in homes and used[homes[item.name]] + size <= MAX_SHARED_PART_BYTES:
+            part = homes[item.name]
         if part is None:
             part = next((part for part in sorted(used) if used[part] + size <= MAX_PART_BYTES), None)
         if part is None:
             part = next(number for number in range(len(used) + 1) if number not in used)
         parts.setdefault(part, []).append(item)
+        homes[item.name] = part
         used[part] = used.get(part, 0) + size
 
 

@@ -19,6 +19,7 @@ from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
 from controllers.api.patch import PatchOperation, resource_version_precondition
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.parameters import ZoneHeader, in_zone_name_servers, without_addresses
+from controllers.providers.hosted.zoneunit.dangling import reject_dangling_replacements
 from controllers.providers.hosted.zoneunit.snapshot import (
     DesiredRecordSets,
     PagePlan,
@@ -51,6 +52,7 @@ from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound,
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, ServerState, Source
+from zonemodel.name import Fqdn
 from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial
 
 MAX_SERIAL_LEAD_S: Final = 3600
@@ -300,6 +302,7 @@ class SnapshotPublisher:
         history = await self._sync_history(view, decision, state, items)
         frozen = decision.action is PublishAction.FREEZE
         hosts = in_zone_name_servers(decision.header) if decision.header is not None else frozenset()
+        items = reject_dangling_replacements(items, history.entries or {}, Fqdn(main.spec.zone.domain_name), hosts)
         if history.entries is None and needs_base(items, frozen, hosts):
             return PublishResult(view.manifest, None, UNKNOWN_BASE)
         content = state.get_content(items, history.entries or {}, frozen, hosts)

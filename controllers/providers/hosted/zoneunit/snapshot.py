@@ -122,7 +122,10 @@ def needs_base(parts: Iterable[DesiredRecordSets], frozen: bool, hosts: NameServ
 def build_content(
     parts: Iterable[DesiredRecordSets], base: SnapshotEntries, frozen: bool, hosts: NameServerHosts = frozenset()
 ) -> SnapshotContent:
-    """Build the next snapshot's content from the previous entries in `base`. If `frozen`, only deletions apply."""
+    """Build the next snapshot's content from the previous entries in `base`. If `frozen`, only deletions apply.
+
+    A deletion waits while its replacement cannot be published.
+    """
     entries: dict[RecordKey, SnapshotEntry] = {}
     owners: set[RecordKey] = set()
     blockers: dict[ObjectKey, ObjectKey] = {}
@@ -136,7 +139,11 @@ def build_content(
                 successors = [
                     each for each in new if each.record_key == old or involves_cname(old.type, each.source.type)
                 ]
-                blocked = [each for each in successors if _is_blocked(each, hosts)]
+                blocked = [
+                    each
+                    for each in successors
+                    if _is_blocked(each, hosts) or (frozen and each.entry != base.get(each.record_key))
+                ]
                 if blocked and old in base and all(each in blocked or each.entry is None for each in successors):
                     entries[old], blockers[key] = base[old], blocked[0].key
     if vacated := {item.record_key for items in parts for item in items if item.source.deletion_requested}:

@@ -11,6 +11,7 @@ from typing import Final
 
 from controllers.api.condition import ConditionResult, ConditionStatus, Reason, condition_false
 from controllers.api.replacement import replacement_blocked
+from controllers.providers.hosted.zoneunit.dangling import DANGLING_TARGET
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
@@ -212,7 +213,8 @@ class _ItemEvaluator:
             case Disposition.DEFERRED:
                 return self._deferred
             case Disposition.INVALID:
-                return ItemResult(item.unresolved) if item.unresolved else invalid_item_result(item.error)
+                error = item.error or DANGLING_TARGET  # The only error that is found while publishing.
+                return ItemResult(item.unresolved) if item.unresolved else invalid_item_result(error)
             case Disposition.CNAME_AT_NAME_SERVER:
                 return CNAME_AT_NAME_SERVER
             case Disposition.DUPLICATE:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -10,7 +11,7 @@ from controllers.api.endpoint import OWNER_NAME_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, compose
 from controllers.core.zoneunit.parts import assign_parts, build_item
-from tests.controllers.core.build import deleting, inputs, provider, record_set, units
+from tests.controllers.core.build import NOW, deleting, inputs, provider, record_set, units
 
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
 CNAME: dict[str, Any] = {"type": "CNAME", "cname": {"target": "example.net"}}
@@ -49,3 +50,28 @@ def test_generated_addresses_stay_until_their_cname_is_admitted() -> None:
     assert deletions(step(before, TERMINATING, ipv6, new)) == {"old": True, "ipv6": False}
     after = step(before, old, record_set("ipv6", metadata=deleting(), **AAAA), new)
     assert deletions(after) == {"old": True, "ipv6": True, "new": False}
+
+
+@pytest.mark.parametrize(("cutoff", "held"), [("2000-01-01T00:00:00Z", True), (NOW, False)])
+def test_deletion_waits_briefly_for_the_others_that_a_cname_needs(cutoff: str, held: bool) -> None:
+    ipv6 = record_set("ipv6", **AAAA)
+    given = inputs(TERMINATING, ipv6, record_set("new", **CNAME), provider=ATOMIC, units=units(step(None, OLD, ipv6)))
+    composed = compose(replace(given, handover_cutoff=cutoff))
+    assert deletions(composed) == {"old": not held, "ipv6": False}
+    assert bool(composed.held) is held
+
+
+def test_rejected_zone_keeps_records_only_for_a_replacement_in_their_namespace() -> None:
+    def without_class(new: RecordSet) -> Composition:
+        return compose(inputs(TERMINATING, new, zone_class=None, provider=ATOMIC, units=units(step(None, OLD))))
+
+    held = without_class(record_set("new"))
+    assert held.parts is None
+    assert "/new blocks" in held.record_results[OLD.key].message
+    assert deletions(without_class(record_set("new", namespace="other"))) == {"old": True}
+    assert deletions(without_class(record_set("new", **AAAA))) == {"old": True}
+
+
+def test_types_of_one_name_share_a_part() -> None:
+    old, ipv6 = build_item(OLD), build_item(record_set("ipv6", **AAAA))
+    assert assign_parts([old, ipv6], {old.key: 3}) == {0: [], 3: [ipv6, old]}

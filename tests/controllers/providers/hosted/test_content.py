@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from controllers.providers.hosted.zoneunit.dangling import reject_dangling_replacements
 from controllers.providers.hosted.zoneunit.snapshot import (
     DEFAULT_TTL_S,
     Disposition,
@@ -13,7 +14,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     build_content,
     needs_base,
 )
-from tests.controllers.providers.hosted.builders import build_items, single_item
+from tests.controllers.providers.hosted.builders import DOMAIN, build_items, single_item
 from tests.controllers.providers.hosted.harness import item
 from zonemodel.name import OwnerName
 from zonemodel.records import RecordType
@@ -164,3 +165,30 @@ def test_invalid_replacement_keeps_the_old_records_while_another_type_is_replace
     )
     entries = build_content([items], {WWW: OLD}, False).entries
     assert (entries.get(WWW), len(entries)) == (OLD, 2)
+
+
+def test_frozen_zone_keeps_records_that_have_a_replacement() -> None:
+    assert OLD is not None
+    items = build_items(item("www", claim="a", deletionRequested=True), item("www", "192.0.2.9", claim="b"))
+    assert build_content([items], {WWW: OLD}, True).entries == {WWW: OLD}
+    replaced = build_content([items], {WWW: OLD}, False).entries
+    assert not build_content([items], replaced, True).blockers
+
+
+@pytest.mark.parametrize("target", ["host", "x.wild", "x.sub", "out", "ns1", "missing", "www", "text", "wild"])
+def test_cname_replaces_addresses_only_if_it_can_resolve(target: str) -> None:
+    assert OLD is not None
+    items = build_items(
+        item("www", claim="old", deletionRequested=True),
+        item("www", type="CNAME", cname={"target": f"{target}.{DOMAIN}"}),
+        item("host"),
+        item("*.wild"),
+        item("sub", type="NS", ns={"nameServers": ["ns.example.net"]}),
+        item("out", type="CNAME", cname={"target": "example.net"}),
+        item("text", type="TXT", txt={"values": ["x"]}),
+    )
+    entries = build_content(
+        reject_dangling_replacements((items,), {WWW: OLD}, DOMAIN, HOSTS), {WWW: OLD}, False
+    ).entries
+    expected = "A" if target in ("missing", "www", "text", "wild") else "CNAME"
+    assert [key.type for key in entries if key.name == "www"] == [expected]
