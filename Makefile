@@ -27,7 +27,7 @@ DATA ?= .dns-api
 # Cache bytecode, because the tests start hundreds of processes.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
+.PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-summary bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
 
 help: ## List the available targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -178,7 +178,7 @@ sbom: setup ## Write a CycloneDX SBOM of .venv to sbom.json
 bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, if installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
 
-bench-load bench-update bench-tcp bench-transfer bench-tls bench-scaling bench-flood bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## Run one benchmark
+bench-summary bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
 bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver

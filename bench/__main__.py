@@ -5,8 +5,9 @@ Exits with status 1 if a target is missed.
 
 from __future__ import annotations
 
+import argparse
+import fnmatch
 import sys
-from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Final
 
@@ -16,19 +17,18 @@ from bench import (
     controllers,
     edit,
     endpoint,
-    flood,
     ownership,
     probe,
     qps,
     report,
     scaling,
-    tcp,
+    summary,
     tls,
     transfer,
     update,
-    zone_load,
 )
-from bench.report import Measurement, describe_machine
+from bench.name_server import BIND, KNOT, NSD
+from bench.report import describe_machine
 
 _MODULES: Final[dict[str, ModuleType]] = {
     "admission": admission,
@@ -36,40 +36,51 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "controllers": controllers,
     "edit": edit,
     "endpoint": endpoint,
-    "flood": flood,
-    "load": zone_load,
     "ownership": ownership,
     "probe": probe,
     "qps": qps,
     "scaling": scaling,
-    "tcp": tcp,
+    "summary": summary,
     "tls": tls,
     "transfer": transfer,
     "update": update,
 }
-BENCHMARKS: Final[dict[str, Callable[[], Iterator[Measurement]]]] = {
-    name: each.measure for name, each in _MODULES.items()
-}
+_PEERS: Final = {"nsd": NSD, "knot": KNOT, "bind": BIND}
 
 
-def main(names: list[str]) -> int:
-    """Run the named benchmarks, or all of them if `names` is empty."""
-    unknown = [name for name in names if name not in BENCHMARKS]
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__, argument_default=argparse.SUPPRESS)
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"Any of {', '.join(_MODULES)}. Default: all.")
+    group = parser.add_argument_group("summary options", "With --workloads or --peers, the page is not updated.")
+    group.add_argument("--workloads", dest="patterns", nargs="+", help=f"Globs for {', '.join(summary.WORKLOADS)}.")
+    group.add_argument("--peers", nargs="+", choices=_PEERS, help="Servers to compare with. Default: nsd knot.")
+    group.add_argument("--rounds", type=int, help="Number of samples for each result.")
+    group.add_argument("--seconds", type=float, help="Duration of each query sample.")
+    options = vars(parser.parse_args())
+    names = options.pop("names", list(_MODULES))
+    unknown = [name for name in names if name not in _MODULES]
+    unknown += (each for each in options.get("patterns", ()) if not fnmatch.filter(summary.WORKLOADS, each))
     if unknown:
-        print(f"error: unknown benchmark {unknown[0]!r}; choose from {', '.join(BENCHMARKS)}", file=sys.stderr)
-        return 2
+        parser.error(f"unknown benchmark or workload {unknown[0]!r}; see --help")
+    if options and names != [report.SUMMARY]:
+        parser.error(f"options apply only to `python -m bench {report.SUMMARY}`")
+    if "peers" in options:
+        options["peers"] = [_PEERS[name] for name in options["peers"]]
     print(f"machine: {describe_machine()}", flush=True)
     missed = 0
-    for name in names or BENCHMARKS:
+    for name in names:
         print(f"\n{name}", flush=True)
         measurements = []
-        for measurement in BENCHMARKS[name]():
+        for measurement in _MODULES[name].measure(**options):
             print(f"  {measurement.format_line()}", flush=True)
             measurements.append(measurement)
-        report.write(name, (_MODULES[name].__doc__ or "").strip(), measurements)
+        if name == report.SUMMARY:
+            print(f"\n{report.render_table(measurements)}")
+        if not options.keys() & {"patterns", "peers"}:
+            report.write(name, (_MODULES[name].__doc__ or "").strip(), measurements)
         missed += sum(not measurement.passed for measurement in measurements)
     return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())

@@ -1,43 +1,28 @@
-"""Zone files and queries for the name server benchmarks.
-
-The default zone has 10,000 names. The default query mix is 70% A, 10% CNAME, 5% wildcard, 10% NXDOMAIN and 5%
-NODATA, all with EDNS.
-"""
+"""Zone files for the name server benchmarks."""
 
 from __future__ import annotations
 
-import random
-import struct
+import subprocess
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
-
-from zonemodel.name import to_wire
 
 ORIGIN: Final = "bench.test"
 ADDRESSES: Final = 8500
 ALIASES: Final = 1000
 WILDCARDS: Final = 500
-QUERIES: Final = 20_000
-A: Final = 1
-MX: Final = 15
-_SEED: Final = 53
 _ZONE_HEADER: Final = (
     f"$ORIGIN {ORIGIN}.\n$TTL 300\n@ SOA ns1 hostmaster 1 7200 900 1209600 60\n@ NS ns1\nns1 A 192.0.2.1\n"
 )
-_OPT: Final = bytes((0, 0, 41, 4, 208, 0, 0, 0, 0, 0, 0))
 
 
 def write_zone(path: Path) -> None:
-    lines = [
-        f"$ORIGIN {ORIGIN}.",
-        "$TTL 300",
-        "@ SOA ns1 hostmaster 1 7200 900 1209600 60",
-        "@ NS ns1",
-        "ns1 A 192.0.2.1",
-    ]
+    """Write the zone of about 10,000 names that the query benchmarks use."""
+    lines = [_ZONE_HEADER]
     lines += (f"h{number} A {address(number)}" for number in range(ADDRESSES))
     lines += (f"c{number} CNAME h{number}" for number in range(ALIASES))
     lines += (f"*.w{number} A 10.200.0.1" for number in range(WILDCARDS))
+    lines += (f"old{number} DNAME w{number}" for number in range(WILDCARDS))
     path.write_text("\n".join(lines) + "\n", encoding="ascii")
 
 
@@ -86,30 +71,31 @@ def address(number: int) -> str:
     return f"10.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}"
 
 
-def write_query_text(path: Path) -> None:
-    """Write A queries in dnsperf's input format."""
-    rng = random.Random(_SEED)
-    path.write_text("".join(f"h{rng.randrange(ADDRESSES)}.{ORIGIN} A\n" for _ in range(QUERIES)), encoding="ascii")
+def write_services(path: Path, records: int) -> None:
+    """Write a zone file with equal numbers of SRV, HTTPS, CAA and TLSA records."""
+    with path.open("w", encoding="ascii") as file:
+        file.write(_ZONE_HEADER)
+        file.writelines(
+            f"_sip._tcp.h{number} SRV 10 5 5060 h{number}\nh{number} HTTPS 1 . alpn=h2,h3 ipv4hint={address(number)}\n"
+            f'h{number} CAA 0 issue "ca.example.net"\n_443._tcp.h{number} TLSA 3 1 1 {number:064x}\n'
+            for number in range(records // 4)
+        )
 
 
-def write_queries(path: Path, kinds: str = "hhhhhhhhhhhhhhccwnnd") -> None:
-    """Write length-prefixed queries, cycling through `kinds`: h=A, c=CNAME, w=wildcard, n=NXDOMAIN, d=NODATA."""
-    rng = random.Random(_SEED)
-    with path.open("wb") as file:
-        for number in range(QUERIES):
-            query = _build_query(kinds[number % len(kinds)], rng)
-            file.write(struct.pack("!H", len(query)) + query)
+def write_small_zones(directory: Path, zones: int) -> None:
+    """Write a directory of zones named z0, z1 and so on, with 13 records each."""
+    directory.mkdir()
+    for number in range(zones):
+        origin, host = f"z{number}.{ORIGIN}", address(number)
+        (directory / f"{origin}.zone").write_text(
+            f"{_ZONE_HEADER.replace(ORIGIN, origin)}@ NS ns2\nns2 A 192.0.2.2\n@ A {host}\n@ AAAA 2001:db8::1\n"
+            f'@ MX 10 mail\n@ TXT "v=spf1 mx -all"\nmail A {host}\nwww CNAME @\napi A {host}\n_dmarc TXT "v=DMARC1"\n'
+        )
 
 
-def _build_query(kind: str, rng: random.Random) -> bytes:
-    qtype = MX if kind == "d" else A
-    if kind == "c":
-        owner = f"c{rng.randrange(ALIASES)}"
-    elif kind == "w":
-        owner = f"x{rng.randrange(100_000)}.w{rng.randrange(WILDCARDS)}"
-    elif kind == "n":
-        owner = f"no{rng.randrange(100_000)}"
-    else:
-        owner = f"h{rng.randrange(ADDRESSES)}"
-    header = struct.pack("!6H", 0, 0, 1, 0, 0, 1)
-    return header + to_wire(f"{owner}.{ORIGIN}") + struct.pack("!HH", qtype, 1) + _OPT
+def write_signed(path: Path, write: Callable[[Path], None], *, nsec3: bool = False) -> None:
+    """Write a zone file and sign it with ECDSA P-256. Requires the ldns tools."""
+    write(path.with_name("unsigned"))
+    key = subprocess.check_output(("ldns-keygen", "-k", "-a", "ECDSAP256SHA256", ORIGIN), cwd=path.parent, text=True)
+    denial = ("-n", "-t", "0") if nsec3 else ()
+    subprocess.run(("ldns-signzone", *denial, "-f", path.name, "unsigned", key.strip()), cwd=path.parent, check=True)

@@ -26,18 +26,9 @@ def build_generator() -> str:
     return str(Path(json.loads(metadata.stdout)["target_directory"]) / "release" / "dns-load-generator")
 
 
-def flood(port: int, queries: Path, duration_s: float, outstanding: int, core: int = LOAD_CORE) -> dict[str, Any]:
-    """Keep `outstanding` queries in flight. Return `qps`, `lost`, `sent`, `rcodes` and `replies` (with warm-up)."""
-    return _run(port, queries, duration_s, str(outstanding), core)
-
-
-def run_at_rate(port: int, queries: Path, duration_s: float, rate: int) -> dict[str, Any]:
-    """Send `rate` queries per second. Return `mean_us`, `p50_us`, `p99_us`, `received` and `sent`."""
-    return _run(port, queries, duration_s, f"rate:{rate}")
-
-
-def _run(port: int, queries: Path, duration_s: float, mode: str, core: int = LOAD_CORE) -> dict[str, Any]:
-    command = ("taskset", "-c", str(core), build_generator(), str(port), str(queries), str(duration_s), mode)
+def flood(port: int, queries: Path | str, duration_s: float, mode: int | str, core: int = LOAD_CORE) -> dict[str, Any]:
+    """Run the generator and return its results. See generator/src/main.rs for the modes."""
+    command = ("taskset", "-c", str(core), build_generator(), str(port), str(queries), str(duration_s), str(mode))
     result: dict[str, Any] = json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
     return result
 

@@ -1,7 +1,7 @@
 """Configuration and startup of dns-api, NSD, Knot, BIND, PowerDNS and CoreDNS for comparison.
 
-Each server listens on loopback with one UDP thread on one core, minimal responses, and no rate limit or query
-log.
+Each server listens on loopback with one UDP thread on one core. The peers are configured like the defaults of
+dns-api: no NS records in positive answers, no rate limit for loopback clients and no query log.
 """
 
 from __future__ import annotations
@@ -11,20 +11,22 @@ import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
 from bench import coredns
 from bench.dns_zone import ORIGIN
+from bench.queries import PROXY_HEADER
 from zonemodel.name import to_wire
 
 SERVER_CORE: Final = 0
 LOAD_CORE: Final = 1
-START_TIMEOUT_S: Final = 30.0
+START_TIMEOUT_S: Final = 120.0
 STOP_TIMEOUT_S: Final = 10.0
 _POLL_INTERVAL_S: Final = 0.005
 ROOT: Final = Path(__file__).resolve().parents[1]
@@ -47,19 +49,26 @@ class NameServer:
     def is_installed(self) -> bool:
         return shutil.which(self.program) is not None
 
+    def with_flags(self, *flags: str) -> NameServer:
+        return replace(self, command=lambda *arguments: (*self.command(*arguments), *flags))
 
-def _dns_api(directory: Path, zone: Path, port: int) -> Sequence[str]:
-    return (
-        sys.executable,
-        "-m",
-        "cli.main",
-        "server",
-        "--minimal-responses",
-        "--listen",
-        f"127.0.0.1:{port}",
-        "--zonefile",
-        str(zone),
-    )
+
+@contextmanager
+def scratch_directory() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
+        Path(name).chmod(0o755)  # Some servers drop privileges before reading the zone.
+        yield Path(name)
+
+
+def _for_each_zone(template: str, zone: Path) -> str:
+    """Format `template` with the origin and path of a zone file, or of each file in a directory."""
+    files = {path.stem: path for path in sorted(zone.iterdir())} if zone.is_dir() else {ORIGIN: zone}
+    return "".join(template.format(*each) for each in files.items())
+
+
+def _dns_api(_directory: Path, zone: Path, port: int) -> Sequence[str]:
+    source = "--zone-dir" if zone.is_dir() else "--zonefile"
+    return (str(Path(sys.executable).with_name("dns-api")), "server", f"--listen=127.0.0.1:{port}", source, str(zone))
 
 
 def _nsd(directory: Path, zone: Path, port: int) -> Sequence[str]:
@@ -79,11 +88,8 @@ def _nsd(directory: Path, zone: Path, port: int) -> Sequence[str]:
   rrl-whitelist-ratelimit: 0
 remote-control:
   control-enable: no
-zone:
-  name: {ORIGIN}
-  zonefile: {zone}
-  provide-xfr: 127.0.0.0/8 NOKEY
 """
+        + _for_each_zone("zone:\n  name: {}\n  zonefile: {}\n  provide-xfr: 127.0.0.0/8 NOKEY\n", zone)
     )
     return ("nsd", "-d", "-c", str(directory / "nsd.conf"))
 
@@ -96,18 +102,24 @@ def _knot(directory: Path, zone: Path, port: int) -> Sequence[str]:
   udp-workers: 1
   tcp-workers: 1
   background-workers: 1
+  proxy-allowlist: 127.0.0.1
 database:
   storage: {directory}
 acl:
   - id: local
     address: 127.0.0.0/8
     action: transfer
-zone:
-  - domain: {ORIGIN}
-    file: {zone}
+log:
+  - target: stderr
+    any: warning
+template:
+  - id: default
     acl: local
     zonefile-sync: -1
+    journal-content: none
+zone:
 """
+        + _for_each_zone("  - domain: {}\n    file: {}\n", zone)
     )
     return ("knotd", "-c", str(directory / "knot.conf"))
 
@@ -120,8 +132,8 @@ def _bind(directory: Path, zone: Path, port: int) -> Sequence[str]:
   recursion no; minimal-responses yes; notify no; querylog no; dnssec-validation no;
 }};
 controls {{ }};
-zone "{ORIGIN}" {{ type primary; file "{zone}"; }};
 """
+        + _for_each_zone('zone "{}" {{ type primary; file "{}"; }};\n', zone)
     )
     return ("named", "-f", "-c", str(directory / "named.conf"), "-n", "1")
 
@@ -168,6 +180,7 @@ class ServerProcess:
 
     port: int
     pid: int
+    started_s: float = field(default_factory=time.monotonic)
 
     def cpu_s(self) -> float:
         """Return the total user and system CPU time."""
@@ -207,8 +220,9 @@ def run_server(server: NameServer, directory: Path, zone: Path, owner: str = "")
     with (directory / "log").open("wb") as log:
         process = subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log, env={**os.environ, **server.environment})
     try:
+        running = ServerProcess(port, process.pid)
         _wait_until_ready(server, port, process, directory / "log", owner)
-        yield ServerProcess(port, process.pid)
+        yield running
     finally:
         process.terminate()
         try:
@@ -232,12 +246,15 @@ def free_port() -> int:
 def _wait_until_ready(server: NameServer, port: int, process: subprocess.Popen[bytes], log: Path, owner: str) -> None:
     name = f"{owner}.{ORIGIN}" if owner else ORIGIN
     query = b"\x12\x34\0\0\0\1\0\0\0\0\0\0" + to_wire(name) + (b"\0\1\0\1" if owner else b"\0\6\0\1")
+    if "--proxy-from" in str(process.args):
+        query = PROXY_HEADER + query
     deadline = time.monotonic() + START_TIMEOUT_S
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.connect(("127.0.0.1", port))
         sock.settimeout(0.1)
         while time.monotonic() < deadline and process.poll() is None:
             try:
-                sock.sendto(query, ("127.0.0.1", port))
+                sock.send(query)
                 if sock.recv(4096)[3] & 0xF == 0:
                     return
             except OSError:

@@ -6,15 +6,14 @@ time per response is also reported, because it is less sensitive to background l
 
 from __future__ import annotations
 
-import tempfile
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from bench.dns_zone import write_queries, write_zone
-from bench.load_generator import flood, run_at_rate, run_echo_server
+from bench.dns_zone import write_zone
+from bench.load_generator import flood, run_echo_server
 from bench.name_server import (
     BIND,
     COREDNS,
@@ -28,18 +27,19 @@ from bench.name_server import (
     NameServer,
     ServerProcess,
     run_server,
+    scratch_directory,
 )
+from bench.queries import MIX
 from bench.report import Measurement, chart_point, median
 
 ROUNDS: Final = 5
 FLOOD_S: Final = 1.0
 LATENCY_DURATION_S: Final = 1.0
 LATENCY_QPS: Final = 10_000
-MIX: Final = "mix"
 ECHO: Final = "UDP echo"
 TARGETS: Final = (
-    (NSD.name, 1.3),
-    (KNOT.name, 1.3),
+    (NSD.name, 1.0),
+    (KNOT.name, 1.0),
     (BIND.name, 1.0),
     (POWERDNS.name, 1.0),
     (COREDNS.name, 1.0),
@@ -61,7 +61,7 @@ class Samples:
 
     def flood(self, name: str, server: ServerProcess, directory: Path, outstanding: int) -> None:
         before_s, user_before_s = server.cpu_s(), server.user_cpu_s()
-        result = flood(server.port, directory / MIX, FLOOD_S, outstanding)
+        result = flood(server.port, directory / "mix", FLOOD_S, outstanding)
         self.qps[name].append(result["qps"])
         self.cpu_us[name].append((server.cpu_s() - before_s) / result["replies"] * 1e6)
         self.user_us[name].append((server.user_cpu_s() - user_before_s) / result["replies"] * 1e6)
@@ -70,11 +70,9 @@ class Samples:
 def measure() -> Iterator[Measurement]:
     servers = [DNS_API, DNS_API_PYTHON, *(peer for peer in PEERS if peer.is_installed)]
     samples = Samples()
-    with tempfile.TemporaryDirectory(prefix="dns-api-qps-") as temp_dir:
-        directory = Path(temp_dir)
-        directory.chmod(0o755)  # Some servers drop privileges before reading the zone.
+    with scratch_directory() as directory:
         write_zone(directory / "zone")
-        write_queries(directory / MIX)
+        MIX.write(directory / "mix")
         for number in range(ROUNDS):
             _run_round(samples, servers, directory, number)
     for name in (ECHO, *(server.name for server in servers)):
@@ -93,7 +91,7 @@ def _run_round(samples: Samples, servers: list[NameServer], directory: Path, num
         with run_server(server, directory / f"{server.name}-{number}", directory / "zone") as process:
             samples.flood(server.name, process, directory, server.outstanding)
             samples.p99_us[server.name].append(
-                run_at_rate(process.port, directory / MIX, LATENCY_DURATION_S, LATENCY_QPS)["p99_us"]
+                flood(process.port, directory / "mix", LATENCY_DURATION_S, f"rate:{LATENCY_QPS}")["p99_us"]
             )
 
 

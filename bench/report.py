@@ -6,8 +6,8 @@ import os
 import platform
 import re
 import statistics
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from html import escape
 from pathlib import Path
@@ -25,6 +25,8 @@ class Measurement:
     at_least: float | None = None
     chart: str = ""
     label: str = ""
+    servers: Mapping[str, float] = field(default_factory=dict)
+    """The result of each server, if `value` compares them."""
 
     @property
     def passed(self) -> bool:
@@ -77,11 +79,12 @@ def _processor() -> str:
 
 
 PAGE: Final = Path(__file__).resolve().parents[1] / "docs" / "benchmarks.md"
-PLOTS: Final = PAGE.with_name("benchmarks")
+SUMMARY: Final = "summary"
 
 _PREAMBLE: Final = """# Benchmarks
 
 The benchmarks generate this page. To rerun one and update its section, use `make bench-NAME`.
+To run only some workloads, see `python -m bench --help`.
 
 The other name servers are Debian's packages, except for CoreDNS, which is built from source. `bench/name_server.py`
 configures them and pins them to one core. Each round runs every server in turn, and the tables show the median of all
@@ -111,7 +114,9 @@ def write(name: str, description: str, measurements: Sequence[Measurement], page
             encoding="utf-8",
         )
         images.append(f"![{chart}]({plots.name}/{file.name})")
-    section = "\n\n".join([f"## {name}", description, _format_environment(), _render_table(measurements), *images])
+    body = [description, _format_environment()]
+    body.insert(0 if name == SUMMARY else len(body), render_table(measurements))
+    section = "\n\n".join([f"## {name}", *body, *images])
     text = page.read_text(encoding="utf-8") if page.exists() else _PREAMBLE
     page.write_text(_PREAMBLE.rstrip("\n") + "\n\n" + _replace_section(text, name, section), encoding="utf-8")
 
@@ -121,17 +126,20 @@ def _format_environment() -> str:
 
 
 def _replace_section(text: str, name: str, section: str) -> str:
-    """Return the page's sections sorted by name, with one replaced or added."""
+    """Return the summary and then the other sections by name, with one replaced or added."""
     parts = {found[3:].partition("\n")[0]: found.strip() for found in re.split(r"(?m)^(?=## )", text)[1:]}
     parts[name] = section
-    return "\n\n".join(parts[each] for each in sorted(parts)) + "\n"
+    return "\n\n".join(parts[each] for each in sorted(parts, key=lambda each: (each != SUMMARY, each))) + "\n"
 
 
-def _render_table(measurements: Iterable[Measurement]) -> str:
-    rows = ["| Measurement | Value | Target | Result |", "|---|---:|---|---|"]
-    rows += (
-        f"| {each.name} | {each.value:,.2f} {each.unit} | {each.target} | {each.result} |" for each in measurements
-    )
+def render_table(measurements: Sequence[Measurement]) -> str:
+    """Render a Markdown table, with a column for each compared server."""
+    servers = list(dict.fromkeys(server for each in measurements for server in each.servers))
+    header = ["Measurement", *servers, "Ratio" if servers else "Value", "Target", "Result"]
+    rows = [f"| {' | '.join(header)} |", f"|---|{'---:|' * (len(servers) + 1)}---|---|"]
+    for each in measurements:
+        results = "".join(f" {each.servers[name]:,.2f} |" if name in each.servers else " |" for name in servers)
+        rows.append(f"| {each.name} |{results} {each.value:,.2f} {each.unit} | {each.target} | {each.result} |")
     return "\n".join(rows)
 
 

@@ -7,8 +7,6 @@ dedicated cores.
 
 from __future__ import annotations
 
-import sys
-import tempfile
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -16,9 +14,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from bench.dns_zone import write_queries, write_zone
+from bench.dns_zone import write_zone
 from bench.load_generator import flood
-from bench.name_server import DNS_API, LOAD_CORE, SERVER_CORE, Command, run_server
+from bench.name_server import DNS_API, LOAD_CORE, SERVER_CORE, Command, run_server, scratch_directory
+from bench.queries import MIX
 from bench.report import Measurement, chart_point, median
 
 ROUNDS: Final = 5
@@ -31,10 +30,9 @@ MAX_CPU_RATIO: Final = 1.11
 
 def measure() -> Iterator[Measurement]:
     qps, cpu_us = defaultdict[int, list[float]](list), defaultdict[int, list[float]](list)
-    with tempfile.TemporaryDirectory(prefix="dns-api-scaling-") as temp_dir:
-        directory = Path(temp_dir)
+    with scratch_directory() as directory:
         write_zone(directory / "zone")
-        write_queries(directory / "mix")
+        MIX.write(directory / "mix")
         for number in range(ROUNDS):
             for sockets in SOCKETS:
                 server = replace(DNS_API, command=_command(sockets))
@@ -57,10 +55,9 @@ def measure() -> Iterator[Measurement]:
 
 
 def _command(sockets: int) -> Command:
-    def command(_directory: Path, zone: Path, port: int) -> Sequence[str]:
-        program = str(Path(sys.executable).with_name("dns-api"))
-        where = ("--listen", f"127.0.0.1:{port}", "--zonefile", str(zone), "--udp-sockets", str(sockets))
-        return ("taskset", "-c", ",".join(map(str, CORES)), program, "server", *where)
+    def command(directory: Path, zone: Path, port: int) -> Sequence[str]:
+        server = DNS_API.command(directory, zone, port)
+        return ("taskset", "-c", ",".join(map(str, CORES)), *server, "--udp-sockets", str(sockets))
 
     return command
 

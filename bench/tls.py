@@ -5,17 +5,16 @@ The packaged versions of Knot and PowerDNS do not support DNS over TLS.
 
 from __future__ import annotations
 
-import tempfile
+import subprocess
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from bench.dns_zone import write_query_text, write_zone
-from bench.name_server import BIND, DNS_API, NSD, NameServer, free_port, run_server
+from bench.dns_zone import ADDRESSES, ORIGIN, write_zone
+from bench.name_server import BIND, DNS_API, LOAD_CORE, NSD, NameServer, free_port, run_server, scratch_directory
 from bench.report import Measurement, chart_point, median
-from bench.tcp import run_dnsperf
 from tools.certificates import write_certificate
 
 ROUNDS: Final = 3
@@ -63,20 +62,24 @@ def _bind(command: Sequence[str], directory: Path, port: int, files: TlsFiles) -
 _SERVERS: Final = (TlsServer(DNS_API, _dns_api), TlsServer(NSD, _nsd), TlsServer(BIND, _bind))
 
 
+def _run_dnsperf(port: int, queries: Path) -> float:
+    command = f"taskset -c {LOAD_CORE} dnsperf -s 127.0.0.1 -p {port} -m dot -c 20 -q 200 -l 2 -e -d".split()
+    output = subprocess.check_output((*command, str(queries)), text=True)
+    return float(output.split("Queries per second:")[1].split()[0])
+
+
 def measure() -> Iterator[Measurement]:
     servers = [server for server in _SERVERS if server.base.is_installed]
     qps = defaultdict[str, list[float]](list)
-    with tempfile.TemporaryDirectory(prefix="dns-api-tls-") as temp_dir:
-        directory = Path(temp_dir)
-        directory.chmod(0o755)
+    with scratch_directory() as directory:
         write_zone(directory / "zone")
-        write_query_text(directory / "queries")
+        (directory / "queries").write_text("".join(f"h{number}.{ORIGIN} A\n" for number in range(ADDRESSES)))
         write_certificate(directory)
         files = directory / "tls.crt", directory / "tls.key"
         for number in range(ROUNDS):
             for server in servers:
                 name, port = server.base.name, free_port()
                 with run_server(server.on_port(port, files), directory / f"{name}-{number}", directory / "zone"):
-                    qps[name].append(run_dnsperf(port, directory / "queries", "dot"))
+                    qps[name].append(_run_dnsperf(port, directory / "queries"))
     for server in servers:
         yield chart_point("queries per second over TLS", server.base.name, median(qps[server.base.name]) / 1000, "k")

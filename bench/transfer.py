@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import socket
-import sys
-import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from pathlib import Path
+from collections.abc import Iterator
 from typing import Final
 
 from bench.dns_zone import ORIGIN, write_large_zone
-from bench.name_server import BIND, DNS_API, KNOT, NSD, run_server
+from bench.name_server import BIND, DNS_API, KNOT, NSD, run_server, scratch_directory
 from bench.report import Measurement, chart_point, median
 from zonemodel.name import to_wire
 
@@ -24,18 +20,11 @@ _EXTRA_RECORDS: Final = 4
 _TIMEOUT_S: Final = 30.0
 
 
-def _with_transfer(_directory: Path, zone: Path, port: int) -> Sequence[str]:
-    listen = ("--listen", f"127.0.0.1:{port}", "--zonefile", str(zone), "--allow-transfer", "127.0.0.0/8")
-    return (str(Path(sys.executable).with_name("dns-api")), "server", *listen)
-
-
 def measure() -> Iterator[Measurement]:
-    ours = replace(DNS_API, command=_with_transfer)
+    ours = DNS_API.with_flags("--allow-transfer", "127.0.0.0/8")
     servers = [ours, *(peer for peer in (NSD, KNOT, BIND) if peer.is_installed)]
     elapsed_s = defaultdict(list)
-    with tempfile.TemporaryDirectory(prefix="dns-api-transfer-") as temp_dir:
-        directory = Path(temp_dir)
-        directory.chmod(0o755)
+    with scratch_directory() as directory:
         write_large_zone(directory / "zone", RECORDS)
         for number in range(ROUNDS):
             for server in servers:

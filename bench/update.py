@@ -18,9 +18,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from bench.dns_zone import ORIGIN, address, write_large_zone, write_queries
+from bench.dns_zone import ORIGIN, address, write_large_zone
 from bench.load_generator import build_generator, flood
 from bench.name_server import SERVER_CORE
+from bench.queries import MIX
 from bench.report import Measurement, median, percentile
 from kube.objects import ObjectKey
 from server.sources.hosted.content import EncodedPage, SnapshotContent, SnapshotHeader, encode_page
@@ -45,7 +46,7 @@ _TIMEOUT_S: Final = 5.0
 def measure() -> Iterator[Measurement]:
     with tempfile.TemporaryDirectory(prefix="dns-api-update-") as temp_dir:
         directory = Path(temp_dir)
-        write_queries(directory / "queries", "hhn")
+        MIX.write(directory / "queries")
         build_generator()
         for name, make, records, target_ms in (
             (f"hosted zone of {HOSTED:,} record sets", _HostedZoneEditor, HOSTED, HOSTED_MS),

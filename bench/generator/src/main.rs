@@ -1,24 +1,30 @@
-//! A UDP load generator for a DNS server on 127.0.0.1.
+//! A load generator for a DNS server on 127.0.0.1.
 //!
 //! - `dns-load-generator PORT QUERIES SECONDS OUTSTANDING` measures maximum throughput.
 //! - `dns-load-generator PORT QUERIES SECONDS rate:N` measures latency at N queries per second.
+//! - `dns-load-generator PORT QUERIES SECONDS tcp` pipelines queries on persistent TCP connections.
+//! - `dns-load-generator PORT QUERIES SECONDS connect` opens a TCP connection for each query.
 //! - `dns-load-generator echo PORT` runs an echo server, as a baseline for the machine.
 //!
-//! QUERIES is a file of DNS messages, each with a two-byte length prefix. Results are printed as one JSON line.
+//! QUERIES is a file of DNS messages, each with a two-byte length prefix. A message ID holds the expected RCODE,
+//! plus 16 if an answer is expected. With `QUERIES,FLOOD`, half of the UDP sockets send FLOOD, and their responses are
+//! not counted. Results are printed as one JSON line.
 
 #[path = "../../../server/native/src/query/batch.rs"]
 mod batch;
 
-use std::collections::HashMap;
-use std::net::UdpSocket;
+use std::io::{self, BufReader, Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::time::{Duration, Instant};
 
 use batch::{Batch, EventFd, BATCH_SIZE};
+use socket2::{Domain, Socket, Type};
 
 const CAPACITY: usize = 4096;
 const SOCKETS: usize = 16;
-const WARM_UP: Duration = Duration::from_millis(300);
+const WARM_UP: Duration = Duration::from_millis(100);
+const PIPELINE_DEPTH: usize = 12;
 const TIMEOUT: Duration = Duration::from_millis(200);
 const BUFFER_BYTES: i32 = 4 << 20;
 
@@ -35,13 +41,12 @@ fn main() {
             );
             match mode.strip_prefix("rate:") {
                 Some(rate) => load.measure_latency(rate.parse().expect("N must be a number")),
+                None if mode == "tcp" || mode == "connect" => load.measure_tcp(mode == "tcp"),
                 None => load.measure_throughput(mode.parse().expect("OUTSTANDING must be a number")),
             }
         }
         _ => {
-            eprintln!(
-                "usage: dns-load-generator PORT QUERIES SECONDS OUTSTANDING|rate:N, or dns-load-generator echo PORT"
-            );
+            eprintln!("usage: dns-load-generator PORT QUERIES SECONDS OUTSTANDING|rate:N|tcp|connect, or echo PORT");
             std::process::exit(2);
         }
     }
@@ -51,7 +56,7 @@ fn parse_port(text: &str) -> u16 {
     text.parse().expect("PORT must be a number up to 65535")
 }
 
-/// Sends every packet back with QR set.
+/// Sends every packet back with the header of the expected response.
 fn echo(port: u16) {
     let socket = UdpSocket::bind(("127.0.0.1", port)).expect("cannot bind PORT");
     batch::set_receive_buffer(socket.as_raw_fd(), BUFFER_BYTES);
@@ -65,29 +70,41 @@ fn echo(port: u16) {
         received = batch.receive(socket.as_raw_fd()).unwrap_or(0);
         for index in 0..received {
             let (buffer, length) = batch.datagram(index);
-            buffer[2] |= 0x80;
+            (buffer[2], buffer[3], buffer[7]) = (0x80, buffer[1] & 0xF, buffer[1] >> 4);
             batch.reply(index, length);
         }
         batch.send(socket.as_raw_fd());
     }
 }
 
+/// Returns whether a response is complete and has the outcome that its ID asks for.
+fn is_expected(reply: &[u8]) -> bool {
+    reply.len() >= 12 && reply[2] & 0x82 == 0x80 && reply[1] == reply[3] & 0xF | u8::from(reply[7] > 0) << 4
+}
+
+fn read_queries(path: &str) -> Vec<Vec<u8>> {
+    let file = std::fs::read(path).expect("cannot read the QUERIES file");
+    let mut queries = Vec::new();
+    let mut rest = &file[..];
+    while let [high, low, tail @ ..] = rest {
+        let (query, tail) = tail.split_at(u16::from_be_bytes([*high, *low]) as usize);
+        queries.push(query.to_vec());
+        rest = tail;
+    }
+    queries
+}
+
 struct Load {
     sockets: Vec<UdpSocket>,
     queries: Vec<Vec<u8>>,
+    flood: Option<Vec<Vec<u8>>>,
     duration: Duration,
 }
 
 impl Load {
     fn new(port: u16, path: &str, duration: Duration) -> Self {
-        let file = std::fs::read(path).expect("cannot read the QUERIES file");
-        let mut queries = Vec::new();
-        let mut rest = &file[..];
-        while let [high, low, tail @ ..] = rest {
-            let (query, tail) = tail.split_at(u16::from_be_bytes([*high, *low]) as usize);
-            queries.push(query.to_vec());
-            rest = tail;
-        }
+        let mut files = path.split(',').map(read_queries);
+        let (queries, flood) = (files.next().unwrap_or_default(), files.next());
         let connect = |_| {
             let socket = UdpSocket::bind("127.0.0.1:0").expect("cannot bind a client socket");
             socket.connect(("127.0.0.1", port)).expect("cannot connect to 127.0.0.1");
@@ -95,7 +112,7 @@ impl Load {
             batch::set_receive_buffer(socket.as_raw_fd(), BUFFER_BYTES);
             socket
         };
-        Load { sockets: (0..SOCKETS).map(connect).collect(), queries, duration }
+        Load { sockets: (0..SOCKETS).map(connect).collect(), queries, flood, duration }
     }
 
     /// Keeps `outstanding` queries in flight and counts responses.
@@ -107,7 +124,7 @@ impl Load {
         let mut receiving = Batch::new(CAPACITY, false);
         let mut next = 0;
         let (mut warm_up_replies, mut received, mut lost, mut sent) = (0u64, 0u64, 0u64, 0u64);
-        let mut by_rcode: HashMap<u8, u64> = HashMap::new();
+        let mut wrong = 0;
         let begin = Instant::now();
         let mut measured_since = begin;
         let mut is_warm = false;
@@ -115,20 +132,19 @@ impl Load {
             let now = Instant::now();
             if !is_warm && now - begin > WARM_UP {
                 (is_warm, warm_up_replies, received, lost, sent, measured_since) = (true, received, 0, 0, 0, now);
-                by_rcode.clear();
             }
             if now - begin > self.duration + WARM_UP {
                 break;
             }
             for (index, socket) in self.sockets.iter().enumerate() {
                 let fd = socket.as_raw_fd();
+                let flood = self.flood.as_ref().filter(|_| index % 2 == 1);
+                let queries = flood.unwrap_or(&self.queries);
                 let count = receiving.receive(fd).unwrap_or(0);
                 for reply in 0..count {
                     let (buffer, length) = receiving.datagram(reply);
-                    if length > 3 && buffer[2] & 0x80 != 0 {
-                        received += 1;
-                        *by_rcode.entry(buffer[3] & 0xF).or_default() += 1;
-                    }
+                    received += u64::from(flood.is_none());
+                    wrong += u64::from(!is_expected(&buffer[..length]));
                 }
                 in_flight[index] -= count.min(in_flight[index]);
                 if count > 0 {
@@ -146,8 +162,8 @@ impl Load {
                 }
                 sending.begin();
                 for slot in 0..to_send {
-                    let query = &self.queries[next % self.queries.len()];
-                    sending.put(slot, query, next as u16);
+                    let query = &queries[next % queries.len()];
+                    sending.put(slot, query, u16::from_be_bytes([query[0], query[1]]));
                     next += 1;
                 }
                 sending.send(fd);
@@ -156,13 +172,54 @@ impl Load {
             }
         }
         let seconds = measured_since.elapsed().as_secs_f64();
-        let rcodes: Vec<String> = by_rcode.iter().map(|(rcode, count)| format!("\"{rcode}\": {count}")).collect();
         println!(
-            "{{\"qps\": {:.0}, \"replies\": {}, \"lost\": {lost}, \"sent\": {sent}, \"rcodes\": {{{}}}}}",
+            "{{\"qps\": {:.0}, \"replies\": {}, \"lost\": {lost}, \"sent\": {sent}, \"wrong\": {wrong}}}",
             received as f64 / seconds,
             warm_up_replies + received,
-            rcodes.join(", ")
         );
+    }
+
+    fn measure_tcp(&self, is_persistent: bool) {
+        let begin = Instant::now();
+        let results = std::thread::scope(|scope| {
+            let clients: [_; SOCKETS] =
+                std::array::from_fn(|client| scope.spawn(move || self.run_tcp_client(client, is_persistent, begin)));
+            clients.map(|client| client.join().expect("a client panicked").expect("a TCP query failed"))
+        });
+        let (received, wrong) = results.iter().fold((0, 0), |sum, each| (sum.0 + each.0, sum.1 + each.1));
+        println!("{{\"qps\": {:.0}, \"wrong\": {wrong}}}", f64::from(received) / self.duration.as_secs_f64());
+    }
+
+    /// Returns the number of responses, and the number of wrong ones.
+    fn run_tcp_client(&self, client: usize, is_persistent: bool, begin: Instant) -> io::Result<(u32, u32)> {
+        let server = self.sockets[0].peer_addr()?.into();
+        let mut queries = self.queries.iter().cycle().skip(client * self.queries.len() / SOCKETS);
+        let (mut received, mut wrong, mut reply) = (0, 0, [0; CAPACITY]);
+        while begin.elapsed() < self.duration {
+            // Vary the source address, because connections in TIME-WAIT would use up the ports of a single one.
+            let source = Ipv4Addr::new(127, 1 + client as u8, std::process::id() as u8, received as u8);
+            let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+            socket.bind(&SocketAddr::from((source, 0)).into())?;
+            socket.set_read_timeout(Some(Duration::from_secs(10)))?;
+            socket.set_tcp_nodelay(true)?;
+            socket.connect(&server)?;
+            let mut stream = BufReader::new(TcpStream::from(socket));
+            let mut to_send = if is_persistent { PIPELINE_DEPTH } else { 1 };
+            while to_send > 0 && begin.elapsed() < self.duration {
+                if stream.buffer().is_empty() {
+                    let frame = |query: &Vec<u8>| [&(query.len() as u16).to_be_bytes()[..], query].concat();
+                    let frames: Vec<_> = queries.by_ref().take(std::mem::take(&mut to_send)).map(frame).collect();
+                    stream.get_mut().write_all(&frames.concat())?;
+                }
+                stream.read_exact(&mut reply[..2])?;
+                let length = usize::from(u16::from_be_bytes([reply[0], reply[1]]));
+                stream.read_exact(&mut reply[..length])?;
+                received += 1;
+                wrong += u32::from(!is_expected(&reply[..length]));
+                to_send += usize::from(is_persistent);
+            }
+        }
+        Ok((received, wrong))
     }
 
     /// Sends queries at a constant rate and records their latencies.
