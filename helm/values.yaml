@@ -88,6 +88,10 @@ providers:
         level: info
         format: json
       serviceAccount:
+        # Create the ServiceAccount of the name servers. If false, it must already exist.
+        create: true
+        # Defaults to dns-api-server.
+        name: ""
         annotations: {}
       resources:
         requests:
@@ -121,6 +125,8 @@ endpoint:
 
 # Admission webhooks, served by every manager replica.
 webhook:
+  # With Ignore, the API server stores objects without webhook validation while no manager is reachable.
+  failurePolicy: Fail
   service:
     enabled: true
   certManager:
@@ -143,7 +149,7 @@ manager:
     level: info
     format: json
   serviceAccount:
-    # ServiceAccount annotations, such as eks.amazonaws.com/role-arn.
+    # Merged over serviceAccount.annotations.
     annotations: {}
   resources:
     requests:
@@ -171,6 +177,40 @@ manager:
   tolerations: []
   topologySpreadConstraints: []
   priorityClassName: ""
+
+# Replaces dns-api in object names and in the app.kubernetes.io/name label. Set it only when you install, because selectors are immutable.
+nameOverride: ""
+# Replaces dns-api in object names, and takes precedence over nameOverride.
+fullnameOverride: ""
+
+# The manager's ServiceAccount.
+serviceAccount:
+  # If false, the ServiceAccount must already exist.
+  create: true
+  # Defaults to dns-api-manager.
+  name: ""
+  # ServiceAccount annotations, such as eks.amazonaws.com/role-arn.
+  annotations: {}
+
+rbac:
+  # Create all roles and bindings. If you supply your own, `dns-api doctor` lists missing permissions.
+  create: true
+
+# Security context of all pods. Set a field to null to remove it, for example the three IDs on OpenShift.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  seccompProfile:
+    type: RuntimeDefault
+
+# Security context of all containers.
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
 
 # RBAC for cluster users.
 people:

@@ -32,10 +32,10 @@ spec:
       serviceAccountName: dns-api-manager
       terminationGracePeriodSeconds: 30
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       enableServiceLinks: false
@@ -87,10 +87,10 @@ spec:
               fieldPath: metadata.namespace
         securityContext:
           allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
           capabilities:
             drop:
             - ALL
+          readOnlyRootFilesystem: true
         resources:
           limits:
             memory: 768Mi

@@ -1,19 +1,38 @@
-{{/* Object names are fixed because CRDs are cluster-scoped, so a cluster has only one installation. */}}
+{{- define "dns-api.name" -}}
+{{ .Values.nameOverride | default "dns-api" }}
+{{- end }}
+
+{{/* The prefix of object names. It omits the release name, because a cluster has only one installation. */}}
+{{- define "dns-api.fullname" -}}
+{{ .Values.fullnameOverride | default (include "dns-api.name" .) }}
+{{- end }}
+
+{{/* The name of a component's ServiceAccount. Takes (list $ COMPONENT). */}}
+{{- define "dns-api.service-account" -}}
+{{- $values := (first .).Values }}
+{{- $accounts := dict "manager" $values.serviceAccount "server" $values.providers.hosted.server.serviceAccount }}
+{{- dig (last .) "name" "" $accounts | default (printf "%s-%s" (include "dns-api.fullname" (first .)) (last .)) | quote }}
+{{- end }}
 
 {{- define "dns-api.labels" -}}
-app.kubernetes.io/name: dns-api
+app.kubernetes.io/name: {{ include "dns-api.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+{{- /* The CLI reads this label to find renamed objects. */}}
+{{- with .Values.fullnameOverride | default .Values.nameOverride }}
+dns.appthrust.io/name-prefix: {{ . }}
+{{- end }}
 {{- with .Values.commonLabels }}
 {{ toYaml . }}
 {{- end }}
 {{- end }}
 
+{{/* The labels that select a component's pods. Takes (list $ COMPONENT). */}}
 {{- define "dns-api.selector" -}}
-app.kubernetes.io/name: dns-api
-app.kubernetes.io/component: {{ . }}
+app.kubernetes.io/name: {{ include "dns-api.name" (first .) }}
+app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
 {{- define "dns-api.image" -}}
@@ -50,7 +69,7 @@ port: http
 {{- end }}
 
 {{- define "dns-api.certificate" -}}
-{{- if .Values.webhook.certManager.enabled }}dns-api-webhook-tls{{ else }}{{ .Values.webhook.tls.secretName }}{{ end }}
+{{- if .Values.webhook.certManager.enabled }}{{ include "dns-api.fullname" $ }}-webhook-tls{{ else }}{{ .Values.webhook.tls.secretName }}{{ end }}
 {{- end }}
 
 {{/* The explicit port of a URL, or the default for its scheme. */}}
@@ -96,7 +115,7 @@ topologySpreadConstraints:
   {{- if .part.topologySpreadConstraints }}
   {{- toYaml .part.topologySpreadConstraints | nindent 2 }}
   {{- else }}
-  {{- include "dns-api.spread" .component | trim | nindent 2 }}
+  {{- include "dns-api.spread" (list .root .component) | trim | nindent 2 }}
   {{- end }}
 {{- end }}
 
@@ -114,15 +133,6 @@ type: RollingUpdate
 rollingUpdate:
   maxUnavailable: {{ ternary 1 0 . }}
   maxSurge: {{ ternary 0 1 . }}
-{{- end }}
-
-{{- define "dns-api.pod-security" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
-seccompProfile:
-  type: RuntimeDefault
 {{- end }}
 
 {{/* Spread a component's pods across nodes and availability zones where possible. */}}

@@ -132,3 +132,6 @@
 {{- if and $server.tls.enabled $server.tls.issuerRef.name (not $server.tls.dnsNames) }}
 {{- fail "providers.hosted.server.tls.dnsNames: at least one name is required when issuerRef.name is set" }}
 {{- end }}
+{{- if and $hosted (eq (include "dns-api.service-account" (list . "manager")) (include "dns-api.service-account" (list . "server"))) }}
+{{- fail "providers.hosted.server.serviceAccount.name: must differ from serviceAccount.name, because name servers must not have the manager's permissions" }}
+{{- end }}

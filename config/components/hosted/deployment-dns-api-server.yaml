@@ -32,10 +32,10 @@ spec:
       serviceAccountName: dns-api-server
       terminationGracePeriodSeconds: 20
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       enableServiceLinks: false
@@ -77,10 +77,10 @@ spec:
               fieldPath: metadata.name
         securityContext:
           allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
           capabilities:
             drop:
             - ALL
+          readOnlyRootFilesystem: true
         resources:
           limits:
             memory: 1Gi

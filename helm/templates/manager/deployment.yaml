@@ -15,6 +15,9 @@
 - --{{ $name }}-controller-enabled={{ has $name $enabled }}
 - --{{ $name }}-endpoint-conversion-enabled={{ has $name $converting }}
 {{- end }}
+{{- if ne (include "dns-api.fullname" .) "dns-api" }}
+- --hosted-server-service={{ include "dns-api.fullname" $ }}-server
+{{- end }}
 {{- with .Values.endpoint.recordSetNamespace }}
 - --endpoint-recordset-namespace={{ . }}
 {{- end }}
@@ -32,7 +35,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     app.kubernetes.io/component: manager
@@ -40,7 +43,7 @@ spec:
   replicas: {{ $manager.replicas }}
   selector:
     matchLabels:
-      {{- include "dns-api.selector" "manager" | nindent 6 }}
+      {{- include "dns-api.selector" (list $ "manager") | nindent 6 }}
   strategy:
     {{- include "dns-api.strategy" $manager.hostNetwork | nindent 4 }}
   template:
@@ -52,10 +55,10 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: dns-api-manager
+      serviceAccountName: {{ include "dns-api.service-account" (list $ "manager") }}
       terminationGracePeriodSeconds: {{ add (int $manager.drainDelaySeconds) 25 }}
       securityContext:
-        {{- include "dns-api.pod-security" . | nindent 8 }}
+        {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- include "dns-api.pod" (dict "part" $manager "component" "manager" "root" .) | nindent 6 }}
       containers:
       - name: manager
@@ -79,10 +82,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities:
-            drop: [ALL]
+          {{- toYaml .Values.securityContext | nindent 10 }}
         resources:
           {{- toYaml $manager.resources | nindent 10 }}
         ports:

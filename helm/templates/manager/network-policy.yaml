@@ -9,13 +9,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "dns-api.selector" "manager" | nindent 6 }}
+      {{- include "dns-api.selector" (list $ "manager") | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
   {{- if .Values.webhook.service.enabled }}
@@ -63,7 +63,7 @@ spec:
     {{- else }}
     - podSelector:
         matchLabels:
-          {{- include "dns-api.selector" "server" | nindent 10 }}
+          {{- include "dns-api.selector" (list $ "server") | nindent 10 }}
     {{- end }}
   {{- end }}
   {{- if has "route53" $enabled }}

@@ -1,3 +1,4 @@
+{{- if .Values.rbac.create }}
 {{- /* `make manifests` generates files/rbac.yaml from controllers/rbac.py. */}}
 {{- $rbac := .Files.Get "files/rbac.yaml" | fromYaml }}
 {{- $features := list $rbac.core }}
@@ -15,7 +16,7 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 rules:
@@ -24,23 +25,23 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
 subjects:
 - kind: ServiceAccount
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.service-account" (list $ "manager") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 rules:
@@ -50,17 +51,17 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: dns-api-manager
+  name: {{ include "dns-api.fullname" $ }}-manager
 subjects:
 - kind: ServiceAccount
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.service-account" (list $ "manager") }}
 {{- if include "dns-api.converting" . | fromJsonArray }}
 ---
 # This built-in Role lets the manager read the CA that authenticates aggregated API requests.
@@ -68,7 +69,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   namespace: kube-system
-  name: dns-api-manager-authentication
+  name: {{ include "dns-api.fullname" $ }}-manager-authentication
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 roleRef:
@@ -78,5 +79,6 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   namespace: {{ .Release.Namespace }}
-  name: dns-api-manager
+  name: {{ include "dns-api.service-account" (list $ "manager") }}
+{{- end }}
 {{- end }}

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-dashboard
+  name: {{ include "dns-api.fullname" $ }}-dashboard
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     {{- with .Values.monitoring.dashboard.labels }}
@@ -11,7 +11,7 @@ metadata:
     {{- end }}
 data:
   dns-api-manager.json: |-
-{{ .Files.Get "dashboards/manager.json" | indent 4 }}
+{{ .Files.Get "dashboards/manager.json" | replace "dns-api-manager-.*" (printf "%s-manager-.*" (include "dns-api.fullname" .)) | indent 4 }}
 {{- if .Values.providers.hosted.enabled }}
   dns-api-name-server.json: |-
 {{ .Files.Get "dashboards/name-server.json" | indent 4 }}

@@ -7,7 +7,7 @@ apiVersion: v1
 kind: Service
 metadata:
   namespace: {{ $.Release.Namespace }}
-  name: dns-api-{{ $component }}-metrics
+  name: {{ include "dns-api.fullname" $ }}-{{ $component }}-metrics
   labels:
     {{- include "dns-api.labels" $ | nindent 4 }}
     app.kubernetes.io/component: {{ $component }}-metrics
@@ -15,7 +15,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{- include "dns-api.selector" $component | nindent 4 }}
+    {{- include "dns-api.selector" (list $ $component) | nindent 4 }}
   ports:
   - name: http
     port: 8080
@@ -27,7 +27,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   namespace: {{ $.Release.Namespace }}
-  name: dns-api-{{ $component }}
+  name: {{ include "dns-api.fullname" $ }}-{{ $component }}
   labels:
     {{- include "dns-api.labels" $ | nindent 4 }}
     {{- with $.Values.monitoring.serviceMonitor.labels }}
@@ -36,7 +36,7 @@ metadata:
 spec:
   selector:
     matchLabels:
-      {{- include "dns-api.selector" (printf "%s-metrics" $component) | nindent 6 }}
+      {{- include "dns-api.selector" (list $ (printf "%s-metrics" $component)) | nindent 6 }}
   endpoints:
   - port: http
     path: /metrics

@@ -3,7 +3,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api
+  name: {{ include "dns-api.fullname" $ }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     {{- with .Values.monitoring.prometheusRule.labels }}

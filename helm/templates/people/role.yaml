@@ -1,9 +1,9 @@
-{{- if .Values.people.aggregateClusterRoles }}
+{{- if and .Values.rbac.create .Values.people.aggregateClusterRoles }}
 # Aggregated into the built-in roles. Writing ZoneClasses, identities and waivers needs an explicit grant.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: dns-api-view
+  name: {{ include "dns-api.fullname" $ }}-view
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -25,7 +25,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: dns-api-edit
+  name: {{ include "dns-api.fullname" $ }}-edit
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -42,7 +42,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: dns-api-admin
+  name: {{ include "dns-api.fullname" $ }}-admin
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-admin: "true"

@@ -11,7 +11,7 @@ metadata:
     {{- include "dns-api.labels" $ | nindent 4 }}
   {{- if $.Values.webhook.certManager.enabled }}
   annotations:
-    cert-manager.io/inject-ca-from: {{ $.Release.Namespace }}/dns-api-webhook
+    cert-manager.io/inject-ca-from: {{ $.Release.Namespace }}/{{ include "dns-api.fullname" $ }}-webhook
   {{- end }}
 spec:
   group: {{ $api.group }}
@@ -20,7 +20,7 @@ spec:
   versionPriority: 15
   service:
     namespace: {{ $.Release.Namespace }}
-    name: dns-api-webhook-service
+    name: {{ include "dns-api.fullname" $ }}-webhook-service
     port: 443
   {{- if not $.Values.webhook.certManager.enabled }}
   caBundle: {{ $.Values.webhook.tls.caBundle }}

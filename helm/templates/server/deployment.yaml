@@ -37,13 +37,20 @@
 {{- $server := .Values.providers.hosted.server }}
 {{- $lowest := int $server.port }}
 {{- if $server.tls.enabled }}{{ $lowest = min $lowest (int $server.tls.port) }}{{ end }}
-{{- $privileged := lt $lowest 1024 }}
+{{- $podSecurity := deepCopy (.Values.podSecurityContext | default dict) }}
+{{- $security := deepCopy (.Values.securityContext | default dict) }}
+{{- if lt $lowest 1024 }}
+{{- $sysctl := dict "name" "net.ipv4.ip_unprivileged_port_start" "value" (toString $lowest) }}
+{{- $_ := set $podSecurity "sysctls" (append ($podSecurity.sysctls | default list) $sysctl | uniq) }}
+{{- $added := append (dig "capabilities" "add" list $security) "NET_BIND_SERVICE" | uniq }}
+{{- $_ := mergeOverwrite $security (dict "capabilities" (dict "add" $added)) }}
+{{- end }}
 {{- $onNode := or $server.hostNetwork (ne (int $server.hostPort) 0) (ne (int $server.tls.hostPort) 0) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     app.kubernetes.io/component: server
@@ -51,7 +58,7 @@ spec:
   replicas: {{ $server.replicas }}
   selector:
     matchLabels:
-      {{- include "dns-api.selector" "server" | nindent 6 }}
+      {{- include "dns-api.selector" (list $ "server") | nindent 6 }}
   # A new server becomes ready only after loading all zones.
   strategy:
     {{- include "dns-api.strategy" $onNode | nindent 4 }}
@@ -64,15 +71,10 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: dns-api-server
+      serviceAccountName: {{ include "dns-api.service-account" (list $ "server") }}
       terminationGracePeriodSeconds: {{ add (int $server.drainDelaySeconds) 15 }}
       securityContext:
-        {{- include "dns-api.pod-security" . | nindent 8 }}
-        {{- if $privileged }}
-        sysctls:
-        - name: net.ipv4.ip_unprivileged_port_start
-          value: {{ $lowest | quote }}
-        {{- end }}
+        {{- toYaml $podSecurity | nindent 8 }}
       {{- include "dns-api.pod" (dict "part" $server "component" "server" "root" .) | nindent 6 }}
       containers:
       - name: server
@@ -92,13 +94,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities:
-            drop: [ALL]
-            {{- if $privileged }}
-            add: [NET_BIND_SERVICE]
-            {{- end }}
+          {{- toYaml $security | nindent 10 }}
         resources:
           {{- toYaml $server.resources | nindent 10 }}
         ports:

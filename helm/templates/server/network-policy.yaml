@@ -5,13 +5,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "dns-api.selector" "server" | nindent 6 }}
+      {{- include "dns-api.selector" (list $ "server") | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
   - ports:

@@ -3,7 +3,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
@@ -12,5 +12,5 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
-      {{- include "dns-api.selector" "server" | nindent 6 }}
+      {{- include "dns-api.selector" (list $ "server") | nindent 6 }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- if .Values.providers.hosted.enabled }}
+{{- if and .Values.providers.hosted.enabled .Values.rbac.create }}
 {{- $namespace := .Values.providers.hosted.server.watchNamespace }}
 {{- $kind := ternary "Role" "ClusterRole" (ne $namespace "") }}
 # Name servers only read HostedZones and report their status.
@@ -8,7 +8,7 @@ metadata:
   {{- with $namespace }}
   namespace: {{ . }}
   {{- end }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 rules:
@@ -20,15 +20,15 @@ metadata:
   {{- with $namespace }}
   namespace: {{ . }}
   {{- end }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: {{ $kind }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
 subjects:
 - kind: ServiceAccount
   namespace: {{ .Release.Namespace }}
-  name: dns-api-server
+  name: {{ include "dns-api.service-account" (list $ "server") }}
 {{- end }}

@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Service
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-server
+  name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
   {{- with $service.annotations }}
@@ -46,7 +46,7 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   selector:
-    {{- include "dns-api.selector" "server" | nindent 4 }}
+    {{- include "dns-api.selector" (list $ "server") | nindent 4 }}
   ports:
   - name: dns
     port: 53

@@ -1,11 +1,11 @@
 {{- if and .Values.webhook.service.enabled .Values.webhook.certManager.enabled }}
-{{- $host := printf "dns-api-webhook-service.%s.svc" .Release.Namespace }}
+{{- $host := printf "%s-webhook-service.%s.svc" (include "dns-api.fullname" .) .Release.Namespace }}
 # A long-lived CA lets the serving certificate rotate without changing the CA bundle.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-webhook-root
+  name: {{ include "dns-api.fullname" $ }}-webhook-root
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
@@ -15,37 +15,37 @@ apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-webhook-root
+  name: {{ include "dns-api.fullname" $ }}-webhook-root
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   isCA: true
-  commonName: dns-api-webhook-root
+  commonName: {{ include "dns-api.fullname" $ }}-webhook-root
   duration: 87600h0m0s
   privateKey:
     algorithm: ECDSA
     size: 256
-  secretName: dns-api-webhook-root
+  secretName: {{ include "dns-api.fullname" $ }}-webhook-root
   issuerRef:
     kind: Issuer
-    name: dns-api-webhook-root
+    name: {{ include "dns-api.fullname" $ }}-webhook-root
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-webhook
+  name: {{ include "dns-api.fullname" $ }}-webhook
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   ca:
-    secretName: dns-api-webhook-root
+    secretName: {{ include "dns-api.fullname" $ }}-webhook-root
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-webhook
+  name: {{ include "dns-api.fullname" $ }}-webhook
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
@@ -56,8 +56,8 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  secretName: dns-api-webhook-tls
+  secretName: {{ include "dns-api.fullname" $ }}-webhook-tls
   issuerRef:
     kind: Issuer
-    name: dns-api-webhook
+    name: {{ include "dns-api.fullname" $ }}-webhook
 {{- end }}

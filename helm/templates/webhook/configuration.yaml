@@ -13,17 +13,19 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
-  name: dns-api
+  name: {{ include "dns-api.fullname" $ }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
   {{- if .Values.webhook.certManager.enabled }}
   annotations:
-    cert-manager.io/inject-ca-from: {{ .Release.Namespace }}/dns-api-webhook
+    cert-manager.io/inject-ca-from: {{ .Release.Namespace }}/{{ include "dns-api.fullname" $ }}-webhook
   {{- end }}
 webhooks:
 {{- range $place := prepend $enabled "core" }}
 {{- range $hook := $.Files.Get (printf "files/%s/webhooks.yaml" $place) | fromYamlArray }}
 {{- $_ := set $hook.clientConfig.service "namespace" $.Release.Namespace }}
+{{- $_ := set $hook.clientConfig.service "name" (printf "%s-webhook-service" (include "dns-api.fullname" $)) }}
+{{- $_ := set $hook "failurePolicy" $.Values.webhook.failurePolicy }}
 {{- if not $.Values.webhook.certManager.enabled }}
 {{- $_ := set $hook.clientConfig "caBundle" $.Values.webhook.tls.caBundle }}
 {{- end }}

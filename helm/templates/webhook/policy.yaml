@@ -3,7 +3,7 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: dns-api-controller-objects
+  name: {{ include "dns-api.fullname" $ }}-controller-objects
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
@@ -31,9 +31,9 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: dns-api-controller-objects
+  name: {{ include "dns-api.fullname" $ }}-controller-objects
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
-  policyName: dns-api-controller-objects
+  policyName: {{ include "dns-api.fullname" $ }}-controller-objects
   validationActions: [Deny]

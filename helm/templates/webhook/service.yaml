@@ -3,12 +3,12 @@ apiVersion: v1
 kind: Service
 metadata:
   namespace: {{ .Release.Namespace }}
-  name: dns-api-webhook-service
+  name: {{ include "dns-api.fullname" $ }}-webhook-service
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   selector:
-    {{- include "dns-api.selector" "manager" | nindent 4 }}
+    {{- include "dns-api.selector" (list $ "manager") | nindent 4 }}
   ports:
   - name: webhook
     port: 443

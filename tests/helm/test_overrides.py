@@ -1,0 +1,59 @@
+"""Chart values for names, ServiceAccounts, RBAC, security contexts and the webhook failure policy."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.helm.chart import ALL_ENABLED, container, find_object, names, render_error, strings
+from tools.chart import render
+
+
+@pytest.mark.parametrize(("value", "label"), [("nameOverride", "edge"), ("fullnameOverride", "dns-api")])
+def test_override_renames_objects_and_references(value: str, label: str) -> None:
+    manifests = render(*ALL_ENABLED, f"{value}=edge")
+    assert not [each for each in manifests if each["metadata"]["name"].startswith("dns-api")]
+    # Alerts and dashboards contain prose, and the Role names the Lease, which is not part of the chart.
+    checked = [each for each in manifests if each["kind"] not in {"PrometheusRule", "ConfigMap", "Role"}]
+    stale = {text for text in strings(checked) if re.search("dns-api-(manager|server|webhook|controller)(?!:)", text)}
+    assert stale == {"dns-api-server-tls"}
+    spec = find_object(manifests, "Deployment", "edge-manager")["spec"]
+    assert spec["selector"]["matchLabels"]["app.kubernetes.io/name"] == label
+    assert spec["selector"]["matchLabels"].items() <= spec["template"]["metadata"]["labels"].items()
+    assert "--hosted-server-service=edge-server" in spec["template"]["spec"]["containers"][0]["args"]
+
+
+def test_existing_service_accounts_are_used_and_bound() -> None:
+    manifests = render(
+        "providers.hosted.enabled=true",
+        "serviceAccount.create=false,serviceAccount.name=control",
+        "providers.hosted.server.serviceAccount.create=false,providers.hosted.server.serviceAccount.name=data",
+    )
+    assert not names(manifests, "ServiceAccount")
+    assert {subject["name"] for each in manifests for subject in each.get("subjects", ())} == {"control", "data"}
+    pods = [each["spec"]["template"]["spec"] for each in manifests if each["kind"] == "Deployment"]
+    assert {pod["serviceAccountName"] for pod in pods} == {"control", "data"}
+
+
+def test_name_servers_cannot_share_the_manager_account() -> None:
+    assert "must differ" in render_error("providers.hosted.enabled=true", "serviceAccount.name=dns-api-server")
+
+
+def test_rbac_and_failure_policy() -> None:
+    manifests = render(*ALL_ENABLED, "rbac.create=false", "webhook.failurePolicy=Ignore")
+    assert not [each for each in manifests if "Role" in each["kind"]]
+    webhooks = find_object(manifests, "ValidatingWebhookConfiguration", "dns-api")["webhooks"]
+    assert {each["failurePolicy"] for each in webhooks} == {"Ignore"}
+
+
+def test_security_contexts_are_merged_with_the_defaults() -> None:
+    manifests = render(
+        "providers.hosted.enabled=true,providers.hosted.server.port=53",
+        "podSecurityContext.runAsUser=null,securityContext.capabilities.add={CHOWN}",
+    )
+    for component, added in (("manager", ["CHOWN"]), ("server", ["CHOWN", "NET_BIND_SERVICE"])):
+        pod = find_object(manifests, "Deployment", f"dns-api-{component}")["spec"]["template"]["spec"]
+        assert "runAsUser" not in pod["securityContext"]
+        assert pod["securityContext"]["runAsNonRoot"] is True
+        assert container(manifests, component)["securityContext"]["capabilities"] == {"drop": ["ALL"], "add": added}
