@@ -37,6 +37,10 @@ providers:
       hostNetwork: false
       # Number of UDP sockets. Use one per CPU core available to the server.
       udpSockets: 1
+      # Omit the addresses of MX, SRV, SVCB and HTTPS targets from answers.
+      minimalResponses: false
+      # Vary the order of A and AAAA records between answers.
+      rotateAddresses: false
       # Response rate limit: similar UDP responses per second to one client network. 0 disables the limit.
       rateLimit: 1000
       # Over the limit, one response in this many is truncated and the rest are dropped. With 1, every resolver can retry over TCP.

@@ -53,7 +53,9 @@ class NameServer:
         self._started = False
         self._registration = AsyncExitStack()
         self._http: HealthServer | None = None
-        self.zone_files = ZoneFileSource(config.zone_files, self.catalog, self.transfers.secondary_apexes)
+        self.zone_files = ZoneFileSource(
+            config.zone_files, config.zone_dirs, self.catalog, self.transfers.secondary_apexes
+        )
         self._watcher = self._make_watcher()
         self._watch_task: asyncio.Task[None] | None = None
 
@@ -144,7 +146,9 @@ class NameServer:
         """Reload master files, TSIG keys, the certificate and cookie secrets. Invalid files are logged and skipped."""
         self.listeners.reload()
         self.transfers.reload()
-        await self.zone_files.reload()
+        changed = await self.zone_files.reload()
+        if self._watcher is not None:
+            self._watcher.recheck_precedence(changed)
 
     async def _close(self) -> None:
         self.is_draining = True

@@ -19,6 +19,8 @@ class ZoneFile:
 
     path: Path
     origin: str | None = None
+    default_origin: str | None = None
+    """The origin to use if the file has relative names and does not set one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +108,7 @@ class ServerConfig:
     namespace: str | None = None
     advertise: str | None = None
     zone_files: tuple[ZoneFile, ...] = ()
+    zone_dirs: tuple[Path, ...] = ()
     cache_dir: Path | None = None
     http: tuple[Address, ...] = ()
     limits: Limits = field(default_factory=Limits)

@@ -40,6 +40,13 @@ class ZoneOptions:
             metavar="PATH[,ORIGIN]",
         ),
     ] = None
+    zone_dir: Annotated[
+        list[Path] | None,
+        typer.Option(
+            help="Directory of *.zone files to serve. SIGHUP picks up added and removed files. Repeatable.",
+            metavar="DIR",
+        ),
+    ] = None
     namespace: Annotated[
         str | None, typer.Option("--namespace", "-n", help="Serve only HostedZones in this namespace.")
     ] = None
@@ -339,6 +346,7 @@ class ServerOptions:
             name=name,
             namespace=self.zones.namespace,
             zone_files=self.zones.zone_files,
+            zone_dirs=tuple(self.zones.zone_dir or ()),
             http=self.listeners.http_addresses,
             limits=self.limits.limits,
             udp_sockets=self.listeners.udp_sockets,
@@ -380,12 +388,12 @@ def server_command(
 ) -> None:
     """Run the authoritative name server.
 
-    Serves the zones from --zonefile and --secondary. Serves HostedZone objects if neither flag is set, or if
+    Serves the zones from --zonefile, --zone-dir and --secondary. Serves HostedZone objects if none is set, or if
     --kubeconfig is set. SIGHUP reloads zone files, TSIG keys, the TLS certificate and cookie secrets.
     """
     configure_logging(log_format=log_format, level=log_level)
     config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
-    if kubeconfig is not None or not (config.zone_files or config.transfer.secondaries):
+    if kubeconfig is not None or not (config.zone_files or config.zone_dirs or config.transfer.secondaries):
         config = replace(config, client=_connect(kubeconfig))
     if advertise is not None:
         if config.client is None:

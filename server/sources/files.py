@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Mapping, Sequence
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Final
 
 import structlog
 
@@ -14,6 +17,11 @@ from server.zone.compile import Zone, compile_zone
 from server.zone.validation import InvalidZoneError, validate_zone
 from zonemodel.name import WireName
 from zonemodel.zonefile.codec import ZoneFileError, read_zone_file
+from zonemodel.zonefile.reader import NO_ORIGIN
+
+_SUFFIX: Final = ".zone"
+_BATCH_S: Final = 0.005
+"""How long a thread keeps reading files. Switching threads takes longer than loading a small zone."""
 
 log = structlog.get_logger(__name__)
 
@@ -22,66 +30,115 @@ class ZoneFileSource:
     """The zones served from master files. A file may not define a zone in `secondary_apexes`."""
 
     def __init__(
-        self, files: Sequence[ZoneFile], catalog: Catalog, secondary_apexes: Collection[WireName] = ()
+        self,
+        files: Sequence[ZoneFile],
+        directories: Sequence[Path],
+        catalog: Catalog,
+        secondary_apexes: Collection[WireName],
     ) -> None:
         self._files = files
+        self._listings: dict[Path, list[ZoneFile]] = {directory: [] for directory in directories}
         self._catalog = catalog
         self._secondary_apexes = secondary_apexes
-        self._apexes: dict[ZoneFile, WireName] = {}
-        self._broken: dict[ZoneFile, str] = {}
+        self._sources: dict[WireName, ZoneFile] = {}
         self._reload_lock = asyncio.Lock()
-
-    @property
-    def broken(self) -> Mapping[ZoneFile, str]:
-        """The files whose last reload failed, with their error messages."""
-        return self._broken
+        self.broken: Mapping[ZoneFile, str] = {}
+        """The files and directories whose last reload failed, with their error messages."""
 
     def describe_source(self, apex: WireName) -> str | None:
         """Describe the source of a master file zone or secondary zone. Return None for any other zone."""
-        if apex in self._apexes.values():
+        if apex in self._sources:
             return "served from a master file"
         return "served as a secondary zone" if apex in self._secondary_apexes else None
 
     async def load(self) -> None:
-        """Load every file. Raises ZoneFileError or InvalidZoneError at the first invalid one."""
-        for file in self._files:
-            self._serve(file, await asyncio.to_thread(self._read, file))
+        """Load every file. Raises ZoneFileError or InvalidZoneError for the first invalid one."""
+        for error in (await self._sync()).values():
+            raise error
 
-    async def reload(self) -> None:
-        """Reload every file. If one is invalid, log the error and keep serving its previous version."""
+    async def reload(self) -> set[WireName]:
+        """Reload every file and return the added and removed zones. An invalid file keeps its previous version."""
         async with self._reload_lock:
-            for file in self._files:
-                try:
-                    self._serve(file, await asyncio.to_thread(self._read, file))
-                    self._broken.pop(file, None)
-                except Exception as error:  # noqa: BLE001 - one file must never prevent the others from reloading
-                    self._broken[file] = str(error)
-                    log.error(
-                        "Cannot reload master file; keeping the previous zone.", file=str(file.path), reason=str(error)
-                    )
-            broken = len(self._broken)
-            if broken:
-                log.warning("Some master files failed to reload.", files=len(self._files), broken=broken)
+            before = set(self._sources)
+            self.broken = {file: str(error) for file, error in (await self._sync()).items()}
+            for file, reason in self.broken.items():
+                log.error("Cannot reload master file; keeping the previous zone.", file=str(file.path), reason=reason)
+            if self.broken:
+                log.warning("Some master files failed to reload.", files=len(self._sources), broken=len(self.broken))
             else:
-                log.info("Reloaded master files.", files=len(self._files))
+                log.info("Reloaded master files.", files=len(self._sources))
+            return before ^ self._sources.keys()
+
+    async def _sync(self) -> dict[ZoneFile, Exception]:
+        """Serve the current files and return their errors. Zones are removed last, so a rename causes no outage."""
+        errors: dict[ZoneFile, Exception] = {}
+        for directory in self._listings:
+            try:
+                self._listings[directory] = await asyncio.to_thread(_list_directory, directory)
+            except OSError as error:
+                errors[ZoneFile(directory)] = InvalidZoneError(f"cannot read directory {directory}: {error.strerror}")
+        files = [*self._files, *(file for listing in self._listings.values() for file in listing)]
+        moved: list[tuple[ZoneFile, Zone]] = []
+        loaded: set[WireName] = set()
+        remaining = iter(files)
+        while batch := await asyncio.to_thread(self._read_batch, remaining, errors):
+            for file, zone in batch:
+                if self._sources.get(zone.index.origin, file) == file:
+                    self._serve(file, zone, loaded, errors)
+                else:
+                    moved.append((file, zone))  # The zone's current file has priority.
+        for file, zone in moved:
+            self._serve(file, zone, loaded, errors)
+        for apex in self._sources.keys() - loaded:
+            if self._sources[apex] not in errors:
+                self._catalog.remove(apex)
+                del self._sources[apex]
+        return errors
+
+    def _read_batch(self, files: Iterator[ZoneFile], errors: dict[ZoneFile, Exception]) -> list[tuple[ZoneFile, Zone]]:
+        batch = []
+        deadline_s = time.monotonic() + _BATCH_S
+        for file in files:
+            try:
+                batch.append((file, self._read(file)))
+            except Exception as error:  # noqa: BLE001 - one file must never prevent the others from reloading
+                errors[file] = error
+            if batch and time.monotonic() > deadline_s:
+                break
+        return batch
 
     def _read(self, file: ZoneFile) -> Zone:
-        zone = self._catalog.load_file(file.path, file.origin) or read_zone(file)
+        zone = self._catalog.load_file(file.path, file.origin)
+        if zone is None and file.default_origin:
+            zone = self._catalog.load_file(file.path, file.default_origin)
+        zone = zone or read_zone(file)
         self._catalog.prepare(zone)
         return zone
 
-    def _serve(self, file: ZoneFile, zone: Zone) -> None:
+    def _serve(self, file: ZoneFile, zone: Zone, loaded: set[WireName], errors: dict[ZoneFile, Exception]) -> None:
         apex = zone.index.origin
-        if apex in self._secondary_apexes:
-            raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served as a secondary zone")
-        for other, other_apex in self._apexes.items():
-            if other != file and other_apex == apex:
+        other = self._sources.get(apex, file)
+        try:
+            if apex in self._secondary_apexes:
+                raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served as a secondary zone")
+            if other != file and (apex in loaded or other in errors):
                 raise InvalidZoneError(f"{file.path}: zone {format_name(apex)} is already served from {other.path}")
-        self._catalog.replace(zone)
-        before = self._apexes.get(file)
-        self._apexes[file] = apex
-        if before is not None and before != apex:
-            self._catalog.remove(before)
+            self._catalog.replace(zone)
+        except InvalidZoneError as error:
+            errors[file] = error
+        else:
+            self._sources[apex] = file
+            loaded.add(apex)
+
+
+def _list_directory(directory: Path) -> list[ZoneFile]:
+    """List the zone files. Hidden files, such as the `..data` link of a ConfigMap volume, are skipped."""
+    paths = sorted((path.name, path) for path in directory.iterdir() if not path.name.startswith("."))
+    if others := [name for name, _ in paths if not name.endswith(_SUFFIX)]:
+        log.warning(
+            "Skipping files that are not named *.zone.", directory=str(directory), count=len(others), first=others[0]
+        )
+    return [ZoneFile(path, None, name.removesuffix(_SUFFIX)) for name, path in paths if name.endswith(_SUFFIX)]
 
 
 def read_zone(file: ZoneFile) -> Zone:
@@ -89,7 +146,9 @@ def read_zone(file: ZoneFile) -> Zone:
     try:
         data = read_zone_file(file.path, file.origin)
         index = validate_zone(data)
-    except ZoneFileError:
+    except ZoneFileError as error:
+        if file.default_origin and NO_ORIGIN in error.message:
+            return read_zone(ZoneFile(file.path, file.default_origin))
         raise
     except ValueError as error:  # A zone-level error with no line number.
         raise InvalidZoneError(f"{file.path}: {error}") from error

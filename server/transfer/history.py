@@ -223,6 +223,8 @@ class HistoryManager:
 
     def _on_zone_change(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:
         """Accumulate the changed owner names and enqueue the zone. No `_dirty_owners` entry means a full diff."""
+        if apex not in self._by_apex and apex not in self._pending and not self._should_track(apex):
+            return
         owners = None if before is None or after is None else _changed_owners(before, after)
         is_first = apex not in self._pending
         if is_first:

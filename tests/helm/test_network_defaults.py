@@ -29,6 +29,15 @@ def test_private_networks_are_not_exempt_behind_source_nat(settings: list[str], 
     assert "--rate-limit-slip=1" in args
 
 
+@pytest.mark.parametrize(
+    ("value", "flag"), [("minimalResponses", "--minimal-responses"), ("rotateAddresses", "--rotate-addresses")]
+)
+def test_answer_values_set_only_their_own_flag(value: str, flag: str) -> None:
+    manifests = render("providers.hosted.enabled=true", f"providers.hosted.server.{value}=true")
+
+    assert {"--minimal-responses", "--rotate-addresses"} & {*container(manifests, "server")["args"]} == {flag}
+
+
 def test_the_grace_period_covers_the_drain_delay() -> None:
     manifests = render("manager.drainDelaySeconds=60")
     pod = find_object(manifests, "Deployment", "dns-api-manager")["spec"]["template"]["spec"]

@@ -248,6 +248,20 @@ async def test_master_file_takes_precedence_over_hosted_zone(api: FakeHostedApi,
         assert await query_rdata(server, "www.shop.example") == ["192.0.2.200"]
 
 
+async def test_added_master_file_replaces_hosted_zone_until_it_is_removed(api: FakeHostedApi, tmp_path: Path) -> None:
+    file = tmp_path / "shop.example.zone"
+    api.write(manifest("shop", a("www", "192.0.2.1")))
+    async with run_hosted_server(api, zone_dirs=(tmp_path,)) as server:
+        await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
+        file.write_text("@ 300 SOA ns. h. 1 2 3 4 5\nwww A 192.0.2.200\n")
+        await server.reload()
+        await wait_until(lambda: "master file" in str(api.servers("shop")), "the rejection reported")
+        assert await query_rdata(server, "www.shop.example") == ["192.0.2.200"]
+        file.unlink()
+        await server.reload()
+        await wait_for_answer(server, "www.shop.example", ["192.0.2.1"])
+
+
 async def test_secondary_zone_takes_precedence_over_hosted_zone(api: FakeHostedApi) -> None:
     unreachable = Peer(Address("127.0.0.1", 9))
     secondary = SecondaryConfig(to_wire("shop.example"), (unreachable,))

@@ -69,3 +69,31 @@ def test_oversized_rrset_fails_only_its_own_queries(tmp_path: Path) -> None:
             reply = ask(server, name, "TXT")
             assert reply.flags & dns.flags.TC
             assert not reply.answer
+
+
+def test_zone_directory_follows_added_renamed_and_removed_files(tmp_path: Path) -> None:
+    directory = tmp_path / "zones"
+    directory.mkdir()
+    for name in ("a.test.zone", "b.test.zone", ".hidden.zone", "notes.txt"):
+        (directory / name).write_text(HEAD)
+    (directory / "old.zone").write_text(f"$ORIGIN c.test.\n{HEAD}")
+    with run_in_thread(config(zone_files=(), zone_dirs=(directory,))) as server:
+
+        def reload() -> tuple[str, set[str]]:
+            server.reload()
+            served = "".join(name for name in "abcd" if ask(server, f"{name}.test", "SOA").answer)
+            return served, {file.path.name for file in server.server.zone_files.broken}
+
+        assert reload() == ("abc", set())
+        (directory / "a.test.zone").unlink()
+        (directory / "b.test.zone").write_text("invalid")
+        (directory / "old.zone").rename(directory / "new.zone")
+        (directory / "d.test.zone").write_text(HEAD)
+        assert reload() == ("bcd", {"b.test.zone"})
+        (directory / "b.test.zone").unlink()
+        (directory / "copy.zone").write_text(f"$ORIGIN d.test.\n{HEAD}")
+        assert reload() == ("cd", {"copy.zone"})
+        directory.rename(tmp_path / "unmounted")
+        served, broken = reload()
+        assert served == "cd"
+        assert "zones" in broken

@@ -23,6 +23,7 @@ from zonemodel.records import MAX_TTL_S
 from zonemodel.zonefile.generate import GENERATE_SYNTAX, GenerateError, GenerateRange, expand
 from zonemodel.zonefile.legacy_types import parse_rdata, type_number
 
+NO_ORIGIN: Final = "is relative and no origin is known; specify the origin or add $ORIGIN"
 _MAX_QUOTED_LENGTH: Final = 100
 _TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
@@ -75,7 +76,7 @@ def rdata_syntax(rdtype: dns.rdatatype.RdataType) -> str:
 def describe_error(error: Exception) -> str:
     """Format a dnspython error as one readable line."""
     if isinstance(error, dns.name.NeedAbsoluteNameOrOrigin):
-        return "a name is relative and no origin is known; specify the origin or add $ORIGIN"
+        return f"a name {NO_ORIGIN}"
     text = " ".join((str(error) or error.__doc__ or type(error).__name__).split()).rstrip(".")
     if trailing := _TRAILING_TOKEN.fullmatch(text):
         return f"unexpected trailing token {trailing[1]}"
@@ -320,9 +321,7 @@ class ZoneReader:
     def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:
         name = self._tokens.as_name(token, self._origin)
         if not name.is_absolute():
-            raise location.error(
-                f"the name {token.value!r} is relative and no origin is known; specify the origin or add $ORIGIN"
-            )
+            raise location.error(f"the name {token.value!r} {NO_ORIGIN}")
         return name
 
     def _parse_ttl_class_type(self, location: Location) -> tuple[int | None, dns.rdatatype.RdataType]:

@@ -6,6 +6,12 @@
 - --http=:{{ $server.httpPort }}
 - --cache-dir=/var/cache/dns-api
 - --udp-sockets={{ $server.udpSockets }}
+{{- if $server.minimalResponses }}
+- --minimal-responses
+{{- end }}
+{{- if $server.rotateAddresses }}
+- --rotate-addresses
+{{- end }}
 - --rate-limit={{ $server.rateLimit }}
 - --rate-limit-slip={{ $server.rateLimitSlip }}
 {{- /* Behind source NAT, internet clients have private addresses. A load balancer may translate them even with the policy Local. */}}

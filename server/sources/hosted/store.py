@@ -83,6 +83,8 @@ class SnapshotStore:
             raise
         except ValueError as error:  # A value cannot be encoded in wire format.
             raise InvalidZoneError(str(error)) from error
+        if self.other_source(domain) is not None:
+            return  # A master file was added in the meantime.
         self._catalog.replace(zone, content.header.transfer)
         if self._domains.get(key, domain) != domain:
             self.remove(key)
@@ -95,7 +97,8 @@ class SnapshotStore:
         """Stop serving the snapshot of a HostedZone."""
         domain = self._domains.get(key)
         if domain is not None:
-            self._catalog.remove(self._by_domain[domain].zone.index.origin)
+            if self.other_source(domain) is None:
+                self._catalog.remove(self._by_domain[domain].zone.index.origin)
             del self._by_domain[domain], self._domains[key]
 
     async def _build_zone(self, previous: ServedSnapshot | None, content: SnapshotContent) -> Zone:

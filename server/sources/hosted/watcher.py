@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 import structlog
@@ -18,6 +18,7 @@ from kube.client import Client
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
 from kube.workqueue import WorkerPool
+from server.protocol.presentation import format_name
 from server.sources.hosted.cache import CacheWriter, SnapshotCache
 from server.sources.hosted.content import SnapshotContent
 from server.sources.hosted.manifest import (
@@ -114,6 +115,14 @@ class HostedZoneWatcher:
                     await self._synced.wait()
         except TimeoutError:
             log.warning("Timed out waiting for the API server; starting with cached snapshots.", waited_s=timeout_s)
+
+    def recheck_precedence(self, apexes: Iterable[WireName]) -> None:
+        """Reconcile the HostedZones of domains that another source has started or stopped serving."""
+        for domain in (Fqdn(format_name(apex).removesuffix(".")) for apex in apexes):
+            if (served := self.store.at(domain)) is not None and self.store.other_source(domain):
+                self.store.remove(served.key)
+            for manifest in self._manifests_for_domain(domain):
+                self._queue.add(manifest.key)
 
     def close(self) -> None:
         """Release the cache directory. Call this after `run` has stopped."""
