@@ -62,6 +62,7 @@ nav:
   - reference/providers.md
   - reference/cli.md
   - reference/chart.md
+  - reference/annotations.md
   - reference/conditions.md
   - reference/metrics.md
   - reference/limits.md

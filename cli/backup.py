@@ -41,7 +41,14 @@ GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Ga
 HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
 ROUTE53_IDENTITIES: Final = ResourceRef(f"route53.{GROUP}", VERSION, "route53identities", "Route53Identity")
 CLOUDFLARE_IDENTITIES: Final = ResourceRef(f"cloudflare.{GROUP}", VERSION, "cloudflareidentities", "CloudflareIdentity")
-SOURCES: Final = (SERVICES, GATEWAYS, HTTP_ROUTES)
+ADDED_SOURCES: Final = (
+    ResourceRef(GATEWAYS.group, "v1", "grpcroutes", "GRPCRoute"),
+    ResourceRef(GATEWAYS.group, "v1", "tlsroutes", "TLSRoute"),
+    ResourceRef("networking.k8s.io", "v1", "ingresses", "Ingress"),
+    ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint"),
+)
+"""Kinds that older backups do not contain."""
+SOURCES: Final = (SERVICES, GATEWAYS, HTTP_ROUTES, *ADDED_SOURCES)
 RESOURCES: Final = (
     NAMESPACES,
     SECRETS,
@@ -118,7 +125,8 @@ def load_backup(file: Path) -> Objects:
         content = orjson.loads(file.read_bytes())
         if content["format"] != FORMAT:
             raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-        return {ref: {ObjectKey.parse(obj): obj for obj in content["objects"][ref.kind]} for ref in RESOURCES}
+        saved = {ref.kind: [] for ref in ADDED_SOURCES} | content["objects"]
+        return {ref: {ObjectKey.parse(obj): obj for obj in saved[ref.kind]} for ref in RESOURCES}
     except (ValueError, LookupError, TypeError) as error:
         raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error
 

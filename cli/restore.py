@@ -65,7 +65,7 @@ def restore_command(
     sources: Annotated[
         bool | None,
         typer.Option(
-            "--sources/--no-sources", help="Recreate missing Services, Gateways and HTTPRoutes, or drop their records."
+            "--sources/--no-sources", help="Recreate missing sources, such as Services, or drop their records."
         ),
     ] = None,
     kubeconfig: KubeconfigOption = None,

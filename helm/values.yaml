@@ -117,12 +117,38 @@ providers:
       topologySpreadConstraints: []
       priorityClassName: ""
 
-# Automatic DNS records for Services and Gateways.
+# Automatic DNS records for Services, Ingresses, Gateways and DNSEndpoints.
 endpoint:
   # Namespace for generated RecordSets. Defaults to the namespace of each endpoint.
   recordSetNamespace: ""
   serviceSource:
     enabled: true
+  externalNameSource:
+    # Publish ExternalName Services.
+    enabled: false
+  clusterIPSource:
+    # Publish the cluster IPs of ClusterIP Services.
+    enabled: false
+  nodePortSource:
+    # Publish NodePort Services. Lets the manager read all Nodes and Pods.
+    enabled: false
+  headlessSource:
+    # Publish headless Services. Lets the manager read all EndpointSlices and Pods.
+    enabled: false
+  ingressSource:
+    # Publish Ingress hostnames.
+    enabled: false
+    # Ingress classes to publish. Empty means all.
+    classes: []
+  dnsEndpointSource:
+    # Publish DNSEndpoints. Requires the external-dns CRD.
+    enabled: false
+  grpcRouteSource:
+    # Publish GRPCRoute hostnames. Requires the Gateway API CRDs.
+    enabled: false
+  tlsRouteSource:
+    # Publish TLSRoute hostnames. Requires the Gateway API CRDs.
+    enabled: false
   gatewaySource:
     # Publish HTTPRoute hostnames. Requires the Gateway API CRDs.
     enabled: false

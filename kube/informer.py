@@ -11,14 +11,15 @@ import math
 import random
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import cycle
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 import structlog
 
 from kube import metrics
 from kube.client import Client, WatchEvent, WatchEventType
-from kube.errors import Gone, KubeError, Unavailable
+from kube.errors import Gone, KubeError, ResourceNotServed, Unavailable
 from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import Backoff
 
@@ -188,8 +189,12 @@ class Informer(Generic[T]):
         field_selector: str | None = None,
         policy: WatchPolicy | None = None,
         on_status: Callable[[KubeError | None], None] | None = None,
+        other_versions: Iterable[str] = (),
     ) -> None:
-        """`on_status` replaces failure logging. It receives each error, or None on success, and may raise to stop `run`."""
+        """`on_status` replaces failure logging. It receives each error, or None on success, and may raise to stop `run`.
+
+        `other_versions` are tried in turn when the server does not serve the version of `ref`.
+        """
         self._on_status = on_status
         self.synced = asyncio.Event()
         """Set once the initial list has been stored and delivered. Never cleared."""
@@ -204,6 +209,7 @@ class Informer(Generic[T]):
         self._latest_version = ""
         self._client = client
         self._ref = ref
+        self._next_versions = cycle((*other_versions, ref.version))
         self._decode = decode
         self._key = key
         self._list_options: dict[str, Any] = {
@@ -327,6 +333,8 @@ class Informer(Generic[T]):
             self._resume_from = None
             return error
         except KubeError as error:
+            if isinstance(error, ResourceNotServed):
+                self._ref = replace(self._ref, version=next(self._next_versions))
             return error
         return None
 

@@ -24,6 +24,7 @@ _BUILT_IN_ORDER = (
     "events.k8s.io",
     "authentication.k8s.io",
     "authorization.k8s.io",
+    "networking.k8s.io",
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
     "coordination.k8s.io",

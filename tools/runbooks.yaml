@@ -119,7 +119,7 @@ NamespaceNotResolved:
   meaning: The manager has not read the namespace's labels yet.
   action: Wait a few seconds. If the condition persists, search the manager logs for `namespaces`.
 NoMatchingListener:
-  meaning: No Gateway listener that allows the HTTPRoute matches the hostname.
+  meaning: No Gateway listener that allows the route matches the hostname.
   action: Add a listener for the hostname, or correct the HTTPRoute.
 NotAccepted:
   meaning: The RecordWithdrawal has not been accepted.
@@ -212,12 +212,15 @@ SecretNotFound:
 StillPublished:
   meaning: A name server still returns the address.
   action: Query the server named in the message with `dig @SERVER NAME`. Secondaries can lag by the SOA refresh interval.
+TargetConflict:
+  meaning: Another source in the namespace publishes the hostname, and their targets cannot be merged.
+  action: Give the sources the same target, use at most 100 IP addresses, or remove the hostname from one of them.
 TooManyHostnames:
   meaning: The endpoint exceeds the hostname limit for one object.
   action: Split the hostnames across several Services or Gateways.
 UnsupportedAnnotation:
-  meaning: The Service has an unsupported external-dns annotation, so its hostnames are skipped.
-  action: Remove the annotation named in the message, or list the hostnames in `endpoint.dns.appthrust.io/hostnames`.
+  meaning: The source has an external-dns annotation that dns-api cannot honor, so its records are frozen.
+  action: Correct or remove the annotation that the message names.
 UnsupportedProvider:
   meaning: The Provider cannot verify withdrawals.
   action: Verify the withdrawal manually, then create a RecordWithdrawalWaiver.

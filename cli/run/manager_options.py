@@ -10,7 +10,8 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from controllers.apps.registry import SOURCES, AppsConfig
+from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
+from controllers.apps.shared.hostnames import split_list
 from controllers.providers.registration import (
     EnabledProvider,
     FlagError,
@@ -33,18 +34,20 @@ OptionFactory = Callable[[ProviderRegistration], Iterator[inspect.Parameter]]
 
 def with_manager_options(command: Callable[..., None]) -> Callable[..., None]:
     """Return the command with the options of `dns-api manager` in place of its `providers` and `apps` parameters."""
-    return _with_options(command, _manager_options)
+    return _with_options(command, _manager_options, DEFAULT_SOURCES)
 
 
 def with_up_options(command: Callable[..., None]) -> Callable[..., None]:
     """Return the command with the options of `dns-api up` in place of its `providers` and `apps` parameters."""
-    return _with_options(command, _up_options)
+    return _with_options(command, _up_options, DEFAULT_SOURCES | {"ingress"})
 
 
-def _with_options(command: Callable[..., None], build_options: OptionFactory) -> Callable[..., None]:
+def _with_options(
+    command: Callable[..., None], build_options: OptionFactory, sources: frozenset[str]
+) -> Callable[..., None]:
     own = inspect.signature(command, eval_str=True).parameters
     options = [option for each in REGISTRATIONS for option in build_options(each)]
-    options += _app_options()
+    options += _app_options(sources)
     others = [
         each.replace(kind=inspect.Parameter.KEYWORD_ONLY)
         for name, each in own.items()
@@ -144,12 +147,20 @@ def _flag(name: str) -> str:
     return f"--{name.replace('_', '-')}"
 
 
-def _app_options() -> Iterator[inspect.Parameter]:
+def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]:
     text = "Namespace for generated RecordSets. Default: the namespace of each EndpointRecordSet."
     yield _option("endpoint_recordset_namespace", "", text)
-    yield from (_option(f"{source.name}_source_enabled", source.enabled, source.help) for source in SOURCES)
+    yield from (
+        _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in SOURCES
+    )
+    text = "Publish only the Ingresses of this class. Repeatable. Default: all classes."
+    option = typer.Option("--ingress-class", envvar="INGRESS_CLASS", metavar="NAME", help=text)
+    yield _parameter("ingress_class", None, option).replace(annotation=Annotated[list[str] | None, option])
 
 
 def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
     sources = frozenset(source.name for source in SOURCES if values[f"{source.name}_source_enabled"])
-    return AppsConfig(record_set_namespace=values["endpoint_recordset_namespace"] or None, sources=sources)
+    classes = frozenset(name for each in values["ingress_class"] or () for name in split_list(each))
+    return AppsConfig(
+        record_set_namespace=values["endpoint_recordset_namespace"] or None, sources=sources, ingress_classes=classes
+    )

@@ -74,8 +74,16 @@ spec:
         - --hosted-endpoint-conversion-enabled=false
         - --route53-controller-enabled=true
         - --route53-endpoint-conversion-enabled=true
+        - --clusterip-source-enabled=false
+        - --dnsendpoint-source-enabled=false
+        - --externalname-source-enabled=false
         - --gateway-source-enabled=false
+        - --grpcroute-source-enabled=false
+        - --headless-source-enabled=false
+        - --ingress-source-enabled=false
+        - --nodeport-source-enabled=false
         - --service-source-enabled=true
+        - --tlsroute-source-enabled=false
         env:
         - name: POD_NAME
           valueFrom:

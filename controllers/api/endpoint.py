@@ -5,21 +5,24 @@ EndpointRecordSetConversion is a create-only API, like TokenReview: its objects 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import cached_property
 from ipaddress import IPv4Address, ip_address
 from typing import Annotated, Any, Final
 
+import dns.name
 from pydantic import Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from kube.objects import ResourceRef
 from zonemodel.model import Model
-from zonemodel.records import MAX_TTL_S, RecordType
+from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.cname import CNAMEBody
+from zonemodel.records.rdata import parse_rdata
 
 ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
 ENDPOINT_VERSION: Final = "v1alpha1"
@@ -70,6 +73,7 @@ class EndpointReason(StrEnum):
     ROUTE_NOT_ACCEPTED = "RouteNotAccepted"
     NO_MATCHING_LISTENER = "NoMatchingListener"
     UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
+    TARGET_CONFLICT = "TargetConflict"
     ZONE_NOT_FOUND = "ZoneNotFound"
     ZONE_DELETING = "ZoneDeleting"
     ZONE_NOT_ACCEPTED = "ZoneNotAccepted"
@@ -103,8 +107,67 @@ class EndpointTarget(Model):
     ]
 
 
+Ttl = Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds. Defaults to 300.")]
+
+
+class EndpointOptions(Model):
+    """Settings of the records for a hostname's targets. A provider uses those that apply to it."""
+
+    ttl: Ttl = None
+    alias: Annotated[bool | None, Field(description="Whether to prefer a Route 53 alias to a CNAME.")] = None
+    evaluate_target_health: Annotated[
+        bool | None, Field(description="Whether a Route 53 alias checks the health of its target. Defaults to true.")
+    ] = None
+    proxied: Annotated[bool | None, Field(description="Whether Cloudflare proxies the traffic.")] = None
+
+
+NO_OPTIONS: Final = EndpointOptions()
+
+
+def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
+    """Combine the options for a shared hostname. The lowest TTL wins, and true wins over false."""
+    unique = set(options)
+    if len(unique) <= 1:
+        return next(iter(unique), NO_OPTIONS)
+    merged = dict(sorted(item for each in unique for item in each.dump().items()))
+    return EndpointOptions.model_validate({**merged, "ttl": min(each.ttl or DEFAULT_TTL_S for each in unique)})
+
+
+class EndpointRecords(Model):
+    """Records that are published as they are written."""
+
+    type: Annotated[RecordType, Field(description="Record type. Use targets for A, AAAA and CNAME.")]
+    ttl: Ttl = None
+    rdata: Annotated[
+        tuple[str, ...],
+        Field(min_length=1, description="Records in zone file syntax, with absolute names.", json_schema_extra=_ATOMIC),
+    ]
+
+    def body(self) -> dict[str, Any]:
+        """Return the records as RecordSet spec fields. Raises ValueError if they are invalid."""
+        if self.type in CONVERTED_TYPES:
+            raise ValueError(f"type {self.type} must be declared as targets")
+        if len(self.rdata) > MAX_TARGETS:
+            raise ValueError(f"type {self.type} must have at most {MAX_TARGETS} records")
+        return decode_rrset(self.type, (parse_rdata(self.type.code, each, dns.name.root) for each in self.rdata))
+
+
+class HostnameSpec(Model):
+    """The targets and settings of one hostname."""
+
+    hostname: Annotated[str, Field(description="An item of spec.hostnames.")]
+    targets: Annotated[
+        tuple[EndpointTarget, ...] | None,
+        Field(max_length=MAX_TARGETS, description="Targets to use instead of spec.targets.", json_schema_extra=_ATOMIC),
+    ] = None
+    options: Annotated[EndpointOptions, Field(description="Settings of the records for the targets.")] = NO_OPTIONS
+    records: Annotated[
+        tuple[EndpointRecords, ...], Field(description="Records of other types.", json_schema_extra=_ATOMIC)
+    ] = ()
+
+
 class EndpointRecordSetSpec(Model):
-    """A set of hostnames that resolve to the same targets."""
+    """A set of hostnames and their targets."""
 
     hostnames: Annotated[
         tuple[str, ...],
@@ -118,12 +181,26 @@ class EndpointRecordSetSpec(Model):
     targets: Annotated[
         tuple[EndpointTarget, ...],
         Field(
-            min_length=1,
             max_length=MAX_TARGETS,
-            description="Targets of the hostnames: one or more IP addresses, or a single hostname.",
+            description="Targets of the hostnames: IP addresses or a single hostname. May be empty only with overrides.",
             json_schema_extra=_ATOMIC,
         ),
     ]
+    overrides: Annotated[
+        tuple[HostnameSpec, ...] | None,
+        Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=_ATOMIC),
+    ] = None
+
+    @cached_property
+    def by_hostname(self) -> Mapping[str, HostnameSpec]:
+        """The effective state of each hostname."""
+        overrides = {
+            each.hostname: each.model_copy(update={"targets": self.targets}) if each.targets is None else each
+            for each in self.overrides or ()
+        }
+        return {
+            name: overrides.get(name) or HostnameSpec(hostname=name, targets=self.targets) for name in self.hostnames
+        }
 
 
 class HostnameZone(Model):
@@ -218,6 +295,7 @@ class ConversionZone(Model):
     """The zone that will contain the converted records."""
 
     domain_name: Annotated[str, Field(min_length=1, max_length=253, description="Domain name of the zone.")]
+    id: Annotated[str | None, Field(description="Hosted zone ID. Set only if an alias is requested.")] = None
 
 
 class ConversionInput(Model):
@@ -235,6 +313,7 @@ class ConversionInput(Model):
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ]
+    options: Annotated[EndpointOptions | None, Field(description="Requested settings of the records.")] = None
 
 
 class ConversionSpec(Model):
@@ -357,6 +436,7 @@ def convert_to_standard_records(
     if isinstance(split, Unconvertible):
         return split
     addresses, names = split
+    ttl_s = (endpoint.options or NO_OPTIONS).ttl or ttl_s
     if addresses:
         return address_fragments(endpoint.name, addresses, ttl_s)
     if len(names) > 1:

@@ -50,7 +50,7 @@ spec:
                   type: string
               targets:
                 type: array
-                description: 'Targets of the hostnames: one or more IP addresses, or a single hostname.'
+                description: 'Targets of the hostnames: IP addresses or a single hostname. May be empty only with overrides.'
                 maxItems: 100
                 x-kubernetes-list-type: atomic
                 items:
@@ -63,6 +63,69 @@ spec:
                     value:
                       type: string
                       description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+              overrides:
+                type: array
+                description: Settings of individual hostnames.
+                maxItems: 500
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: The targets and settings of one hostname.
+                  properties:
+                    hostname:
+                      type: string
+                      description: An item of spec.hostnames.
+                    targets:
+                      type: array
+                      description: Targets to use instead of spec.targets.
+                      maxItems: 100
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: An IP address or hostname that the endpoint resolves to.
+                        properties:
+                          type:
+                            type: string
+                            description: 'Type of the target: Hostname or IPAddress.'
+                          value:
+                            type: string
+                            description: IP address in canonical form, or a lowercase hostname without a trailing dot.
+                    options:
+                      type: object
+                      description: Settings of the records for the targets.
+                      properties:
+                        ttl:
+                          type: integer
+                          description: Time to live in seconds. Defaults to 300.
+                        alias:
+                          type: boolean
+                          description: Whether to prefer a Route 53 alias to a CNAME.
+                        evaluateTargetHealth:
+                          type: boolean
+                          description: Whether a Route 53 alias checks the health of its target. Defaults to true.
+                        proxied:
+                          type: boolean
+                          description: Whether Cloudflare proxies the traffic.
+                    records:
+                      type: array
+                      description: Records of other types.
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: Records that are published as they are written.
+                        properties:
+                          type:
+                            type: string
+                            description: Record type. Use targets for A, AAAA and CNAME.
+                          ttl:
+                            type: integer
+                            description: Time to live in seconds. Defaults to 300.
+                          rdata:
+                            type: array
+                            description: Records in zone file syntax, with absolute names.
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
           status:
             type: object
             description: Observed state of the EndpointRecordSet. Written by controllers.

@@ -284,6 +284,142 @@ conversions:
       - create
     namespaced: []
 sources:
+  service:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
+  externalname:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
+  clusterip:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
+  nodeport:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - nodes
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - ''
+      resources:
+      - pods
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
+  headless:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - pods
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - ''
+      resources:
+      - services
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - discovery.k8s.io
+      resources:
+      - endpointslices
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    namespaced: []
+  ingress:
+    cluster:
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - networking.k8s.io
+      resources:
+      - ingresses
+      verbs:
+      - list
+      - watch
+    namespaced: []
   gateway:
     cluster:
     - apiGroups:
@@ -309,15 +445,8 @@ sources:
       - list
       - watch
     namespaced: []
-  service:
+  grpcroute:
     cluster:
-    - apiGroups:
-      - ''
-      resources:
-      - services
-      verbs:
-      - list
-      - watch
     - apiGroups:
       - endpoint.dns.appthrust.io
       resources:
@@ -326,6 +455,63 @@ sources:
       - create
       - delete
       - patch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - grpcroutes
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  tlsroute:
+    cluster:
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - gateways
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - gateway.networking.k8s.io
+      resources:
+      - tlsroutes
+      verbs:
+      - list
+      - watch
+    namespaced: []
+  dnsendpoint:
+    cluster:
+    - apiGroups:
+      - endpoint.dns.appthrust.io
+      resources:
+      - endpointrecordsets
+      verbs:
+      - create
+      - delete
+      - patch
+    - apiGroups:
+      - externaldns.k8s.io
+      resources:
+      - dnsendpoints
+      verbs:
+      - list
+      - watch
     namespaced: []
 server:
 - apiGroups:

@@ -159,6 +159,15 @@ def _format_selector(obj: Object, _now: datetime) -> str:
     return ",".join(f"{key}={labels[key]}" for key in sorted(labels)) or NONE
 
 
+def _format_ingress_hosts(obj: Object, _now: datetime) -> str:
+    return _join_truncated([rule["host"] for rule in nested_list(obj, "spec", "rules") if rule.get("host")], "*")
+
+
+def _format_ingress_address(obj: Object, _now: datetime) -> str:
+    points = nested_list(obj, "status", "loadBalancer", "ingress")
+    return ",".join(sorted({each.get("ip") or each.get("hostname", "") for each in points}))
+
+
 def _format_slice_ports(obj: Object, _now: datetime) -> str:
     ports = [str(item.get("port") or item.get("name") or "<unset>") for item in nested_list(obj, "ports")]
     return _join_truncated(ports, "<unset>")
@@ -227,6 +236,14 @@ BUILTIN_COLUMNS: Mapping[tuple[str, str], tuple[Column, ...]] = {
         Column("Port(s)", "string", "Ports that the Service exposes.", _format_service_ports),
         AGE,
         Column("Selector", "string", "Label selector for backend Pods.", _format_selector, priority=1),
+    ),
+    ("networking.k8s.io", "Ingress"): (
+        NAME,
+        Column("Class", "string", "The Ingress class.", field_cell("spec", "ingressClassName", default=NONE)),
+        Column("Hosts", "string", "The first three hosts.", _format_ingress_hosts),
+        Column("Address", "string", "Addresses of the load balancer.", _format_ingress_address),
+        Column("Ports", "string", "Open ports.", lambda obj, _: "80, 443" if nested_list(obj, "spec", "tls") else "80"),
+        AGE,
     ),
     ("", "Event"): EVENT_COLUMNS,
     ("events.k8s.io", "Event"): EVENT_COLUMNS,

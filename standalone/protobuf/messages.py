@@ -195,6 +195,30 @@ SERVICE = {
     3: Field("status", message(_SERVICE_STATUS)),
 }
 
+_BACKEND_PORT = {1: Field("name", string), 2: Field("number", integer)}
+_TYPED_REFERENCE = {1: Field("apiGroup", string, optional=True), 2: Field("kind", string), 3: Field("name", string)}
+_BACKEND = {
+    3: Field("resource", message(_TYPED_REFERENCE), optional=True),
+    4: Field("service", message({1: Field("name", string), 2: Field("port", message(_BACKEND_PORT))}), optional=True),
+}
+_PATH = {1: Field("path", string), 2: Field("backend", message(_BACKEND)), 3: Field("pathType", string, optional=True)}
+_RULE_VALUE = {1: Field("http", message({1: Field("paths", message(_PATH), repeated=True)}), optional=True)}
+
+
+def _ingress_rule(value: Any) -> dict[str, Any]:
+    """Decode an IngressRule, whose IngressRuleValue is nested in protobuf but inline in JSON."""
+    rule = decode_message({1: Field("host", string), 2: Field("value", message(_RULE_VALUE))}, require_bytes(value))
+    return {**rule.pop("value", {}), **rule}
+
+
+_INGRESS_SPEC = {
+    1: Field("defaultBackend", message(_BACKEND), optional=True),
+    2: Field("tls", message({1: Field("hosts", string, repeated=True), 2: Field("secretName", string)}), repeated=True),
+    3: Field("rules", _ingress_rule, repeated=True),
+    4: Field("ingressClassName", string, optional=True),
+}
+INGRESS = {1: METADATA, 2: Field("spec", message(_INGRESS_SPEC)), 3: Field("status", message({1: _SERVICE_STATUS[1]}))}
+
 
 _SELECTOR_ATTRIBUTES = {
     1: Field("rawSelector", string),
@@ -240,6 +264,7 @@ _KINDS: Mapping[tuple[str, str], MessageDescriptor] = {
     ("v1", "Secret"): SECRET,
     ("v1", "Service"): SERVICE,
     ("v1", "ServiceAccount"): SERVICE_ACCOUNT,
+    ("networking.k8s.io/v1", "Ingress"): INGRESS,
     ("authentication.k8s.io/v1", "SelfSubjectReview"): SELF_SUBJECT_REVIEW,
     ("authorization.k8s.io/v1", "SelfSubjectAccessReview"): SELF_SUBJECT_ACCESS_REVIEW,
     ("authorization.k8s.io/v1", "SelfSubjectRulesReview"): SELF_SUBJECT_RULES_REVIEW,

@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from controllers.api.endpoint import CONVERSION_PLURAL
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, endpoint_key
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.service import SERVICES
+from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from tests.cluster.audit import read_requests, used_permissions
 from tests.cluster.harness import ClusterHarness, run_cluster
@@ -46,7 +48,7 @@ def test_zones_and_endpoints_are_created_and_deleted_on_every_provider(cluster: 
     _wait_for_conversions(cluster, "hosted", "cloudflare", "route53")
     for namespace, _ in zones:
         cluster.kubectl.ok("delete", "service", "door", "-n", namespace)
-        endpoint = f"endpointrecordset/{endpoint_key(ObjectKey(namespace, 'door')).name}"
+        endpoint = f"endpointrecordset/{endpoint_key(SERVICES, ObjectKey(namespace, 'door')).name}"
         cluster.kubectl.ok("wait", "--for=delete", endpoint, "-n", namespace, "--timeout=25s")
     delete_everything(cluster)
 

@@ -8,7 +8,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from controllers.apps.gateway.controller import GatewayController
+from controllers.apps.source.controller import SourceController
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.providers.cloudflare.zoneunit.state import reconcile_key
 from controllers.providers.route53.zoneunit.controller import _zones_for_identity
@@ -17,13 +17,13 @@ from tests.controllers.core import build
 
 
 @pytest.mark.parametrize(
-    "keys_for", [_zones_for_identity, GatewayController._map_endpoint, CoreReconciler._keys_for_waiver]
+    "keys_for", [_zones_for_identity, SourceController._map_endpoint, CoreReconciler._keys_for_waiver]
 )
 def test_new_uid_is_not_a_status_only_update(keys_for: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     old: Any = replace(build.zone(), spec=MagicMock())
     new = replace(old, meta=replace(old.meta, uid="recreated"))
     owner = MagicMock(zones_using_identity=lambda key: [key])
-    monkeypatch.setattr("controllers.apps.gateway.controller.owning_gateway", lambda meta: meta.key)
+    monkeypatch.setattr("controllers.apps.source.controller.find_owner", lambda _, meta: meta.key)
     assert not list(keys_for(owner, Change(old.key, old, old)))
     assert list(keys_for(owner, Change(old.key, old, new)))
 

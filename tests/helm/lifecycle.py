@@ -7,7 +7,9 @@ from typing import Any, Protocol
 
 import yaml
 
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, endpoint_key
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.service import SERVICES
+from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
@@ -71,7 +73,7 @@ def _hosted(cluster: Cluster) -> None:
 
 def _endpoint(cluster: Cluster) -> None:
     """Publish a Service, remove an address to cause a RecordWithdrawal, and create an unmatched waiver."""
-    endpoint = endpoint_key(ObjectKey("default", "shop")).name
+    endpoint = endpoint_key(SERVICES, ObjectKey("default", "shop")).name
     cluster.apply(load_balancer())
     _set_addresses(cluster, "192.0.2.80", "192.0.2.81")
     cluster.wait(f"endpointrecordset/{endpoint}", "Resolved")

@@ -6,7 +6,8 @@ import asyncio
 from random import Random
 
 from controllers.api.group import RECORD_SETS
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.service import SERVICES
 from tests.effort import effort
 from tests.product.claim import claim
 from tests.product.harness import TIMEOUT_S, Harness

@@ -18,7 +18,7 @@ import pytest
 
 from cli.backup import SERVICES
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from kube.config import connect
 from standalone.store.database import FILE_NAME, Database
 from standalone.store.errors import DataDirUnusableError

@@ -57,6 +57,7 @@ BUILT_IN_KINDS = [
     ("authorization.k8s.io", "SelfSubjectAccessReview"),
     ("authorization.k8s.io", "SelfSubjectRulesReview"),
     ("coordination.k8s.io", "Lease"),
+    ("networking.k8s.io", "Ingress"),
     ("discovery.k8s.io", "EndpointSlice"),
     ("events.k8s.io", "Event"),
 ]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, Final
@@ -46,12 +46,15 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S, EndpointConversionClient, EndpointFailure
 from controllers.apps.endpoint.inputs import (
+    HOSTNAME_INDEX,
     NAMESPACE_INDEX,
     OWNED_ZONE_INDEX,
     SUFFIX_INDEX,
     EndpointInformers,
     EndpointInputs,
+    endpoint_hostnames,
     gather,
+    generated_hostnames,
     owner_key,
 )
 from controllers.apps.endpoint.plan import (
@@ -60,13 +63,15 @@ from controllers.apps.endpoint.plan import (
     HostnameRequest,
     build_request,
     build_request_for_zone,
+    hosted_zone_id,
     plan_hostname,
     previous_zones,
+    report_unused_targets,
 )
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
-from controllers.runtime.controller import Controller, Requeue, Watches
+from controllers.runtime.controller import Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
 from kube.errors import NotFound
 from kube.informer import Change
@@ -153,7 +158,11 @@ def _hostname_status(
         message = f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
     if plan.failure is not None:
         reason = plan.failure.reason
-        message = f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}" if generated else plan.failure.message
+        message = (
+            f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}"
+            if generated and reason is not EndpointReason.TARGET_CONFLICT
+            else plan.failure.message
+        )
     condition = _resolved_condition(reason, message, generation)
     return HostnameStatus(
         hostname=plan.hostname,
@@ -304,6 +313,7 @@ class EndpointController:
         ):
             delays_s.append(REJECTED_RETRY_S)
         if endpoint is not None:
+            plans = {hostname: report_unused_targets(plan, inputs) for hostname, plan in plans.items()}
             now = format_time(self._context.wall_clock())
             await self._patch_status(endpoint, build_status(endpoint, inputs, plans, now))
         return Requeue(min(delays_s)) if delays_s else None
@@ -314,36 +324,24 @@ class EndpointController:
         """Return a plan for each hostname, and the retry delays in seconds for failed conversions."""
         delays_s: list[float] = []
 
-        async def plan(hostname: str) -> HostnamePlan:
-            request = build_request(hostname, inputs)
+        async def plan(request: HostnameRequest | HostnamePlan) -> HostnamePlan:
             if not isinstance(request, HostnameRequest):
                 return request
-            converted = await self._conversions.convert(request.api, request.input)
+            converted = await self._conversions.convert(request.api, request.input) if request.input else ()
             if isinstance(converted, EndpointFailure):
                 delays_s.append(self._retry_after_s(request, converted))
             return plan_hostname(request, converted, inputs)
 
         async def plan_all_zones(hostname: str) -> HostnamePlan:
-            return await self._plan_previous_zones(await plan(hostname), inputs, delays_s)
+            """Include the Zones that the hostname is moving out of, which stay unchanged if conversion fails."""
+            current = await plan(build_request(hostname, inputs))
+            previous: list[GeneratedRecordSet] = []
+            for zone in previous_zones(current, inputs):
+                previous += (await plan(build_request_for_zone(zone, hostname, inputs))).desired
+            return replace(current, previous=tuple(each for each in previous if each.existing is not None))
 
         generated = await asyncio.gather(*map(plan_all_zones, endpoint.spec.hostnames))
         return {each.hostname: each for each in generated}, delays_s
-
-    async def _plan_previous_zones(
-        self, plan: HostnamePlan, inputs: EndpointInputs, delays_s: list[float]
-    ) -> HostnamePlan:
-        """Add the RecordSets in zones that the hostname is moving out of. They stay unchanged if conversion fails."""
-        previous: list[GeneratedRecordSet] = []
-        for zone in previous_zones(plan, inputs):
-            request = build_request_for_zone(zone, plan.hostname, inputs)
-            if isinstance(request, HostnameRequest):
-                converted = await self._conversions.convert(request.api, request.input)
-                if isinstance(converted, EndpointFailure):
-                    delays_s.append(self._retry_after_s(request, converted))
-                previous += plan_hostname(request, converted, inputs).desired
-        return (
-            replace(plan, previous=tuple(each for each in previous if each.existing is not None)) if previous else plan
-        )
 
     def _retry_after_s(self, request: HostnameRequest, converted: EndpointFailure) -> float:
         """Return the retry delay for a failed conversion. Conversion APIs cannot be watched."""
@@ -385,6 +383,13 @@ class EndpointController:
         old, new = change.old, change.new
         if old is None or new is None or _metadata_fingerprint(old.meta) != _metadata_fingerprint(new.meta):
             yield change.key
+            yield from self._sharing({name for each in old_and_new(change) for name in endpoint_hostnames(each)})
+
+    def _sharing(self, hostnames: Iterable[tuple[str, str]]) -> Iterator[ObjectKey]:
+        """Yield the endpoints that list one of the hostnames or still own its RecordSets."""
+        for each in hostnames:
+            yield from self._informers.endpoints.keys_by_index(HOSTNAME_INDEX, each)
+            yield from filter(None, map(owner_key, self._context.record_sets.by_index(HOSTNAME_INDEX, each)))
 
     def _map_capability(self, change: Change[EndpointProviderCapability]) -> Iterator[ObjectKey]:
         yield from (key for key, _ in self._informers.endpoints.items())
@@ -415,6 +420,7 @@ class EndpointController:
     def _map_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
         owners = {owner_key(each) for each in (change.old, change.new) if each is not None}
         yield from (each for each in owners if each is not None)
+        yield from self._sharing({name for each in old_and_new(change) for name in generated_hostnames(each)})
 
     def _map_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
@@ -432,4 +438,4 @@ def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:
 def _zone_fingerprint(zone: Zone) -> tuple[object, ...]:
     annotations = [zone.meta.annotations.get(name) for name in ZONE_ANNOTATIONS]
     accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted
+    return zone.meta.uid, zone.spec, zone.deleting, annotations, accepted, hosted_zone_id(zone)

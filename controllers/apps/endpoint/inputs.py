@@ -6,20 +6,25 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition
+from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.endpoint import (
     ENDPOINT_MANAGER,
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_RECORD_SETS,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
+    MAX_TARGETS,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     EndpointProviderCapability,
     EndpointRecordSet,
+    HostnameSpec,
+    TargetType,
+    merge_options,
     parse_endpoint_provider_capability,
     parse_endpoint_record_set,
 )
+from controllers.api.group import CORE_FINALIZER
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet
@@ -75,6 +80,8 @@ OWNED_ZONE_INDEX: Final = "endpoint/zone"
 RECORD_KEY_INDEX: Final = "endpoint/record-key"
 SUFFIX_INDEX: Final = "endpoint/suffix"
 NAMESPACE_INDEX: Final = "endpoint/namespace"
+HOSTNAME_INDEX: Final = "endpoint/hostname"
+"""Index of endpoints and their RecordSets by (endpoint namespace, hostname)."""
 CAPABILITY_INDEX: Final = "endpoint/provider"
 
 
@@ -91,6 +98,8 @@ class EndpointInformers:
         endpoints = Informer(context.client, ENDPOINT_RECORD_SETS, parse_endpoint_record_set)
         endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(endpoint.spec.hostnames))
         endpoints.add_index(NAMESPACE_INDEX, lambda endpoint: (endpoint.meta.namespace,))
+        endpoints.add_index(HOSTNAME_INDEX, endpoint_hostnames)
+        context.record_sets.add_index(HOSTNAME_INDEX, generated_hostnames)
         capabilities = Informer(context.client, ENDPOINT_PROVIDER_CAPABILITIES, parse_endpoint_provider_capability)
         capabilities.add_index(CAPABILITY_INDEX, lambda capability: (capability.spec.provider,))
         context.zones.add_index(DOMAIN_INDEX, lambda zone: (zone.spec.domain_name,))
@@ -104,14 +113,17 @@ class EndpointInformers:
 class EndpointInputs:
     """An EndpointRecordSet and the objects that its RecordSets depend on.
 
-    `existing` holds the RecordSets generated for it, and `namespace` is where new ones are created. `grantees`
+    `by_hostname` holds the generated RecordSets, and `namespace` is where new ones are created. `grantees`
     maps each namespace that needs a grant from the Zone to its labels, or to None if the Namespace is not cached
     yet.
+
+    The endpoints of one namespace that list a hostname share its RecordSets. `members` lists them. The first one
+    owns and writes the RecordSets. When it leaves, the next one relabels them, so the records are never deleted.
     """
 
     key: ObjectKey
     endpoint: EndpointRecordSet | None
-    existing: tuple[RecordSet, ...]
+    members: Mapping[str, Sequence[EndpointRecordSet]]
     by_hostname: Mapping[str | None, Sequence[RecordSet]]
     namespace: str
     grantees: Mapping[str, Mapping[str, str] | None]
@@ -122,6 +134,28 @@ class EndpointInputs:
     def live_endpoint(self) -> EndpointRecordSet | None:
         """The endpoint, or None if it is deleted or terminating."""
         return None if self.endpoint is None or self.endpoint.deleting else self.endpoint
+
+    def owner(self, hostname: str) -> EndpointRecordSet:
+        return self.members[hostname][0]
+
+    def is_writer(self, hostname: str | None) -> bool:
+        """Return whether this endpoint is responsible for the hostname's RecordSets."""
+        members = self.members.get(hostname or "")
+        return not members or members[0].key == self.key
+
+    def merged(self, hostname: str) -> HostnameSpec:
+        """Combine what the members declare. Addresses take precedence over hostname targets, which cannot be merged."""
+        specs = [each.spec.by_hostname[hostname] for each in self.members[hostname]]
+        if len(specs) == 1:
+            return specs[0]
+        groups = [each.targets for each in specs if each.targets]
+        addresses = dict.fromkeys(each for group in groups for each in group if each.type is TargetType.IP_ADDRESS)
+        return HostnameSpec(
+            hostname=hostname,
+            targets=tuple(sorted(list(addresses)[:MAX_TARGETS], key=lambda each: each.value)) or next(iter(groups), ()),
+            options=merge_options(each.options for each in specs if each.targets),
+            records=tuple(records for each in specs for records in each.records),
+        )
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
         """Return the Zones of a domain, except those that the authority rule denies."""
@@ -154,14 +188,30 @@ def gather(context: AppContext, informers: EndpointInformers, key: ObjectKey, na
     """Read an endpoint's inputs from the caches. `namespace` overrides the namespace of its RecordSets."""
     target_namespace = namespace or key.namespace
     namespaces = {name: context.namespaces.get(ObjectKey("", name)) for name in (key.namespace, target_namespace)}
-    existing = sorted(context.record_sets.by_index(OWNER_INDEX, key), key=lambda each: each.key)
+    endpoint = informers.endpoints.get(key)
+    hostnames = endpoint.spec.hostnames if endpoint is not None else ()
+    existing = {each.key: each for each in context.record_sets.by_index(OWNER_INDEX, key)}
+    for name in hostnames:
+        for each in context.record_sets.by_index(HOSTNAME_INDEX, (key.namespace, name)):
+            # Labels can be forged, so RecordSets in other namespaces are not shared.
+            if each.meta.namespace == target_namespace and record_set_hostname(each, context.zones) == name:
+                existing[each.key] = each
     by_hostname: dict[str | None, list[RecordSet]] = {}
-    for each in existing:
+    for _, each in sorted(existing.items()):
         by_hostname.setdefault(record_set_hostname(each, context.zones), []).append(each)
+    members = {}
+    for name in filter(None, {*hostnames, *by_hostname}):
+        owners = {
+            owner_key(each)
+            for each in by_hostname.get(name, ())
+            if each.meta.namespace == target_namespace and not each.deleting and not lost_conflict(each)
+        }
+        found = informers.endpoints.by_index(HOSTNAME_INDEX, (key.namespace, name))
+        members[name] = sorted(found, key=lambda each: (each.key not in owners, each.meta.creation_timestamp, each.key))
     return EndpointInputs(
         key=key,
-        endpoint=informers.endpoints.get(key),
-        existing=tuple(existing),
+        endpoint=endpoint,
+        members=members,
         by_hostname=by_hostname,
         namespace=target_namespace,
         grantees={name: meta.labels if meta is not None else None for name, meta in namespaces.items()},
@@ -195,6 +245,25 @@ def owner_key(record_set: RecordSet) -> ObjectKey | None:
     if labels.get(MANAGED_BY_LABEL) != ENDPOINT_MANAGER or not namespace or not name:
         return None
     return ObjectKey(namespace, name)
+
+
+def endpoint_hostnames(endpoint: EndpointRecordSet) -> list[tuple[str, str]]:
+    return [(endpoint.meta.namespace, name) for name in endpoint.spec.hostnames if not endpoint.deleting]
+
+
+def generated_hostnames(record_set: RecordSet) -> list[tuple[str, str]]:
+    owner = owner_key(record_set)
+    return [(owner.namespace, record_set.meta.annotations.get(HOSTNAME_ANNOTATION, ""))] if owner else []
+
+
+def lost_conflict(existing: RecordSet) -> bool:
+    """Return whether the RecordSet was never published because another one owns its name."""
+    return accepted_reason(existing) == Reason.RECORD_SET_CONFLICT and CORE_FINALIZER not in existing.meta.finalizers
+
+
+def accepted_reason(record_set: RecordSet) -> str | None:
+    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
+    return accepted.reason if accepted is not None else None
 
 
 def _owners(record_set: RecordSet) -> tuple[ObjectKey, ...]:

@@ -16,17 +16,21 @@ from controllers.api.condition import ConditionStatus, ConditionType, find_condi
 from controllers.api.endpoint import (
     ADOPTION_ANNOTATION,
     CONVERSION_KIND,
+    DEFAULT_TTL_S,
     ENDPOINT_MANAGER,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
     MAX_LABEL_CHARS,
+    NO_OPTIONS,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
     ConversionInput,
     ConversionZone,
     EndpointReason,
+    EndpointRecords,
     Fragment,
+    HostnameSpec,
 )
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec
@@ -37,7 +41,10 @@ from controllers.apps.endpoint.inputs import (
     EndpointInputs,
     candidate_zones,
     find_zone_rejection,
+    generated_hostnames,
+    lost_conflict,
     owner_key,
+    record_key,
     select_zone,
 )
 from controllers.apps.shared.hostnames import validate_hostname
@@ -51,11 +58,12 @@ COPIED_ANNOTATIONS: Final = (RETIREMENT_ANNOTATION,)
 
 @dataclass(frozen=True, slots=True)
 class HostnameRequest:
-    """A conversion request for one hostname, with its Zone and the API to call."""
+    """A conversion request for one hostname, with its Zone and the API to call. Without targets, `input` is None."""
 
     zone: Zone
     api: ResourceRef
-    input: ConversionInput
+    spec: HostnameSpec
+    input: ConversionInput | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,26 +176,33 @@ def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) ->
         CONVERSION_KIND,
         namespaced=False,
     )
-    return HostnameRequest(zone, api, _conversion_input(hostname, zone, inputs))
+    spec = inputs.merged(hostname)
+    return HostnameRequest(zone, api, spec, _conversion_input(spec, zone))
 
 
 def plan_hostname(
     request: HostnameRequest, converted: EndpointConversionResult, inputs: EndpointInputs
 ) -> HostnamePlan:
     """Plan a hostname's RecordSets from its conversion result."""
-    hostname, zone = request.input.hostname, request.zone
+    hostname, zone = request.spec.hostname, request.zone
     if isinstance(converted, EndpointFailure):
         return HostnamePlan(hostname, zone, failure=converted)
-    if any(target.value == hostname for target in request.input.targets):
+    if any(target.value == hostname for target in request.spec.targets or ()):
         message = "The hostname is its own target, so it could not be resolved. Change the hostname or the target."
         return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, message)
+    try:
+        fragments = [*((each, {}) for each in converted), *_literal_fragments(request.spec, zone)]
+    except ValueError as error:
+        return _failed_plan(hostname, zone, EndpointReason.RECORD_SET_REJECTED, f"The records are invalid: {error}.")
+    if not fragments:
+        return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, "The hostname has no targets or records.")
     desired = []
-    for index, fragment in enumerate(converted):
+    for index, (fragment, body) in enumerate(fragments):
         failure = _check_grant(zone, fragment, inputs)
         if failure is not None:
             return HostnamePlan(hostname, zone, failure=failure)
-        each = _build_record_set(hostname, zone, index, fragment, inputs)
-        if each.existing is not None and owner_key(each.existing) != inputs.key:
+        each = _build_record_set(hostname, zone, index, fragment, body, inputs)
+        if each.existing is not None and not _is_shared(each.existing, hostname, inputs):
             return _failed_plan(
                 hostname,
                 zone,
@@ -198,16 +213,53 @@ def plan_hostname(
     return HostnamePlan(hostname, zone, tuple(desired))
 
 
-def _conversion_input(hostname: str, zone: Zone, inputs: EndpointInputs) -> ConversionInput:
-    assert inputs.endpoint is not None, "deleted endpoints are never planned"
+def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> HostnamePlan:
+    """Mark the plan as failed if merging dropped any of this endpoint's targets."""
+    others = [each.meta.name for each in inputs.members[plan.hostname] if each.key != inputs.key]
+    if not others or inputs.endpoint is None:
+        return plan
+    own = inputs.endpoint.spec.by_hostname[plan.hostname].targets
+    if set(own or ()).issubset(inputs.merged(plan.hostname).targets or ()):
+        return plan
+    message = f"The targets cannot be merged with those of EndpointRecordSet {others[0]}. Remove the hostname from one."
+    return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
+
+
+def _is_shared(existing: RecordSet, hostname: str, inputs: EndpointInputs) -> bool:
+    """Return whether the RecordSet was generated for this endpoint, or for the same hostname in its namespace."""
+    return owner_key(existing) == inputs.key or (inputs.key.namespace, hostname) in generated_hostnames(existing)
+
+
+def hosted_zone_id(zone: Zone) -> str | None:
+    data = zone.status.provider.data if zone.status.provider is not None else None
+    return str(data["hostedZoneID"]) if data and "hostedZoneID" in data else None
+
+
+def _relative_name(hostname: str, zone: Zone) -> str:
     name = relative_to(Fqdn(hostname), Fqdn(zone.spec.domain_name))
     assert name is not None, "the hostname must be inside the selected zone"
+    return name
+
+
+def _conversion_input(spec: HostnameSpec, zone: Zone) -> ConversionInput | None:
+    if not spec.targets:
+        return None
     return ConversionInput(
-        hostname=hostname,
-        name=name,
-        zone=ConversionZone(domain_name=zone.spec.domain_name),
-        targets=inputs.endpoint.spec.targets,
+        hostname=spec.hostname,
+        name=_relative_name(spec.hostname, zone),
+        zone=ConversionZone(domain_name=zone.spec.domain_name, id=hosted_zone_id(zone) if spec.options.alias else None),
+        targets=spec.targets,
+        options=spec.options if spec.options != NO_OPTIONS else None,
     )
+
+
+def _literal_fragments(spec: HostnameSpec, zone: Zone) -> Iterator[tuple[Fragment, dict[str, Any]]]:
+    """Yield a fragment and a body for each type in `spec.records`. Raises ValueError."""
+    for kind in sorted({each.type for each in spec.records}):
+        same = [each for each in spec.records if each.type == kind]
+        ttl_s = min(each.ttl or DEFAULT_TTL_S for each in same)
+        merged = EndpointRecords(type=kind, rdata=tuple(sorted({text for each in same for text in each.rdata})))
+        yield Fragment(type=kind, name=_relative_name(spec.hostname, zone), ttl=ttl_s), merged.body()
 
 
 def _plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
@@ -243,28 +295,28 @@ def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> Endp
 
 
 def _build_record_set(
-    hostname: str, zone: Zone, index: int, fragment: Fragment, inputs: EndpointInputs
+    hostname: str, zone: Zone, index: int, fragment: Fragment, body: Mapping[str, Any], inputs: EndpointInputs
 ) -> GeneratedRecordSet:
-    assert inputs.endpoint is not None, "deleted endpoints are never planned"
+    owner = inputs.owner(hostname).meta
     name = _select_name(hostname, zone, fragment, inputs)
     spec = {
         **fragment.dump(),
+        **body,
         "zoneRef": {"namespace": zone.meta.namespace, "name": zone.meta.name},
         "provider": zone.spec.provider.dump(),
-        **({"adoption": {"enabled": True}} if _is_adoption_enabled(zone, inputs) else {}),
+        "adoption": _adoption(zone, inputs),
     }
-    source_annotations = inputs.endpoint.meta.annotations
     return GeneratedRecordSet(
         key=ObjectKey(inputs.namespace, name),
         spec=RecordSetSpec.model_validate(spec),
         labels={
             MANAGED_BY_LABEL: ENDPOINT_MANAGER,
             OWNER_NAMESPACE_LABEL: inputs.key.namespace,
-            OWNER_NAME_LABEL: inputs.key.name,
+            OWNER_NAME_LABEL: owner.name,
         },
         annotations={
             HOSTNAME_ANNOTATION: hostname,
-            **{each: source_annotations[each] for each in COPIED_ANNOTATIONS if each in source_annotations},
+            **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },
         fragment=index,
         existing=inputs.record_set(name),
@@ -272,33 +324,40 @@ def _build_record_set(
 
 
 def _select_name(hostname: str, zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> str:
-    """Return the RecordSet's usual name, or an alternate if a type change is reverted while that one is terminating.
+    """Return the name of the RecordSet that already holds these records, or else a new name.
 
-    Waiting for the usual name to become free would leave the hostname without records.
+    An alternate name is used if a type change is reverted while the usual one is terminating. Waiting for it to
+    become free would leave the hostname without records.
     """
-    usual = record_set_name(inputs.key, hostname, zone, fragment)
-    live = {each.meta.name: each.spec.type for each in inputs.record_sets_for(hostname) if not each.deleting}
-    if not live or usual in live:
-        return usual
-    names = [usual, *(hashed_name(usual, (usual, str(number))) for number in range(ALTERNATE_NAMES))]
-    candidates = [name for name in names if name in live]
+    live = [each for each in inputs.record_sets_for(hostname) if not each.deleting]
+    identity = (inputs.namespace, (zone.key, fragment.name), zone.spec.provider, fragment.type)
+    same = [
+        each for each in live if (each.meta.namespace, record_key(each), each.spec.provider, each.spec.type) == identity
+    ]
+    if same:
+        return min(same, key=lambda each: (lost_conflict(each), each.meta.creation_timestamp)).meta.name
+    usual = record_set_name(inputs.owner(hostname).key, hostname, zone, fragment)
     existing = inputs.record_set(usual)
     if (
-        existing is not None
-        and existing.deleting
-        and any(involves_cname(fragment.type, each) for each in live.values())
+        existing is None
+        or not existing.deleting
+        or not any(involves_cname(fragment.type, each.spec.type) for each in live)
     ):
-        candidates += [name for name in names if inputs.record_set(name) is None]
-    return next(iter(candidates), usual)
+        return usual
+    names = (hashed_name(usual, (usual, str(number))) for number in range(ALTERNATE_NAMES))
+    return next((name for name in names if inputs.record_set(name) is None), usual)
 
 
-def _is_adoption_enabled(zone: Zone, inputs: EndpointInputs) -> bool:
-    """Return whether the Zone opts in to adoption and its Provider supports `adoption.enabled`."""
+def _adoption(zone: Zone, inputs: EndpointInputs) -> dict[str, Any] | None:
+    """Return `spec.adoption` if the Zone opts in, with the fields that its Provider supports."""
     if zone.meta.annotations.get(ADOPTION_ANNOTATION) != "enabled":
-        return False
+        return None
     version = inputs.provider_version(zone.spec.provider)
     schema = version.record_set.schemas.adoption if version is not None else None
-    return schema is not None and "enabled" in schema.open_apiv3_schema.get("properties", {})
+    fields = schema.open_apiv3_schema.get("properties", {}) if schema is not None else {}
+    if "enabled" not in fields:
+        return None
+    return {"enabled": True, "match": "Targets"} if "match" in fields else {"enabled": True}
 
 
 def record_set_name(owner: ObjectKey, hostname: str, zone: Zone, fragment: Fragment) -> str:
@@ -351,6 +410,8 @@ def _is_orphaned(
     existing: RecordSet, hostname: str | None, plans: Mapping[str, HostnamePlan], inputs: EndpointInputs
 ) -> bool:
     """Return whether a RecordSet that is no longer desired is safe to delete."""
+    if not inputs.is_writer(hostname):
+        return existing.meta.namespace != inputs.namespace  # The owner takes over the others.
     if inputs.live_endpoint is None:
         return True
     if hostname is None:

@@ -84,11 +84,26 @@ def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
     for item in hostnames.items():
         errors += _validate_hostname_field(item)
     errors += validate_unique(list(hostnames.items()), lambda item: item.text, "hostname")
-    errors += require_list(targets, "1 or more targets", MAX_TARGETS)
+    overrides, names = list(spec.child("overrides").items()), {item.text for item in hostnames.items()}
+    errors += validate_unique(overrides, lambda item: item.child("hostname").text, "hostname")
+    needs_targets = not overrides or bool(names - {item.child("hostname").text for item in overrides})
+    for item in overrides:
+        if item.child("hostname").text not in names:
+            errors.append(item.child("hostname").error("an item of spec.hostnames"))
+        has_records = bool(item.child("records").value)
+        if item.child("targets").present:
+            errors += _validate_targets(item.child("targets"), required=not has_records)
+        else:
+            needs_targets |= not has_records
+    return [*errors, *_validate_targets(targets, required=needs_targets)]
+
+
+def _validate_targets(targets: Field, *, required: bool) -> Iterator[FieldError]:
+    if required:
+        yield from require_list(targets, "1 or more targets", MAX_TARGETS)
     for item in targets.items():
-        errors += _validate_target(item)
-    errors += validate_unique(list(targets.items()), _target_identity, "target")
-    return errors
+        yield from _validate_target(item)
+    yield from validate_unique(list(targets.items()), _target_identity, "target")
 
 
 def validate_endpoint_status(new: Manifest, old: Manifest | None) -> list[FieldError]:

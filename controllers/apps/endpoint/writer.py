@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import structlog
 
-from controllers.api.condition import ConditionType, Reason, find_condition
+from controllers.api.condition import Reason
 from controllers.api.endpoint import (
     ENDPOINT_MANAGER,
     MANAGED_BY_LABEL,
@@ -22,7 +22,7 @@ from controllers.api.endpoint import (
     RETIREMENT_ANNOTATION,
     EndpointReason,
 )
-from controllers.api.group import CORE_FINALIZER, RECORD_SETS
+from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.record_withdrawal import (
@@ -33,7 +33,14 @@ from controllers.api.record_withdrawal import (
     address_label,
 )
 from controllers.api.zone import Zone
-from controllers.apps.endpoint.inputs import RECORD_KEY_INDEX, EndpointInputs, absolute_name, record_key
+from controllers.apps.endpoint.inputs import (
+    RECORD_KEY_INDEX,
+    EndpointInputs,
+    absolute_name,
+    accepted_reason,
+    lost_conflict,
+    record_key,
+)
 from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, find_orphans, hashed_name
 from controllers.apps.shared.context import AppContext
 from controllers.runtime.recorder import EventType
@@ -105,7 +112,7 @@ class AddressRetirer:
         """
         found = self._context.record_sets.by_index(RECORD_KEY_INDEX, record_key(existing))
         others = (each for each in found if each.key not in affected_keys and not each.deleting)
-        return any(_accepted_reason(each) in ACTIVE_REASONS and address in _addresses(each.spec) for each in others)
+        return any(accepted_reason(each) in ACTIVE_REASONS and address in _addresses(each.spec) for each in others)
 
     def _needs_withdrawal(self, inputs: EndpointInputs, existing: RecordSet, zone: Zone) -> bool:
         """Return whether removed addresses need a withdrawal. On a terminating Zone, one would block deletion
@@ -119,7 +126,7 @@ class AddressRetirer:
             return False
         return (
             self._supports_withdrawal(zone.spec.provider)
-            and not _lost_conflict(existing)
+            and not lost_conflict(existing)
             and self._is_granted(existing, zone)
         )
 
@@ -190,16 +197,6 @@ class AddressRetirer:
         )
 
 
-def _lost_conflict(existing: RecordSet) -> bool:
-    """Return whether the RecordSet was never published because another one owns its name."""
-    return _accepted_reason(existing) == Reason.RECORD_SET_CONFLICT and CORE_FINALIZER not in existing.meta.finalizers
-
-
-def _accepted_reason(record_set: RecordSet) -> str | None:
-    accepted = find_condition(record_set.status.conditions, ConditionType.ACCEPTED)
-    return accepted.reason if accepted is not None else None
-
-
 def _addresses(spec: RecordSetSpec) -> list[str]:
     found = [*(spec.a.addresses if spec.a is not None else ()), *(spec.aaaa.addresses if spec.aaaa is not None else ())]
     return [str(ip_address(each)) for each in found]
@@ -208,7 +205,7 @@ def _addresses(spec: RecordSetSpec) -> list[str]:
 def _withdrawal_manifest(retired: RetiredAddress) -> dict[str, Any]:
     existing, zone = retired.record_set, retired.zone
     name = hashed_name(
-        f"withdrawal-{existing.spec.name.replace('*', 'any').replace('@', 'apex')}",
+        f"withdrawal-{existing.spec.name.replace('*', 'any').replace('@', 'apex').replace('_', 'x')}",
         (str(zone.key), zone.spec.domain_name, existing.spec.name, retired.address),
     )
     return {
@@ -249,11 +246,12 @@ class RecordSetWriter:
         Returns the plans with API rejections recorded as failures, and whether a write to a previous Zone was
         rejected. Raises KubeError for retryable errors.
         """
+        after = dict(plans)
+        plans = {hostname: plan for hostname, plan in plans.items() if inputs.is_writer(hostname)}
         to_delete = list(find_orphans(inputs, plans))
         desired = [each for plan in plans.values() for each in plan.desired]
         previous = _retained([each for plan in plans.values() for each in plan.previous], to_delete)
         await self._retirement.create_withdrawals(inputs, [*desired, *previous], to_delete)
-        after = dict(plans)
 
         async def apply_all(plan: HostnamePlan) -> None:
             after[plan.hostname] = await self._apply_hostname(plan)

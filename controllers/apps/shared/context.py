@@ -67,12 +67,14 @@ class AttachedApp:
 
 @dataclass(frozen=True, slots=True)
 class SourceContext:
-    """The shared informers and grace periods that a source is attached with."""
+    """The shared informers and settings of the sources. `enabled` holds source names."""
 
     app: AppContext
     endpoints: Informer[EndpointRecordSet]
     acceptance_grace_s: float
     no_targets_grace_s: float
+    enabled: frozenset[str]
+    ingress_classes: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +82,7 @@ class SourceRegistration:
     """A controller that generates EndpointRecordSets from the resources in `watches`.
 
     `help` and `enabled` are the help text and default of `--<name>-source-enabled`. The chart sets that flag from
-    `endpoint.<name>Source.enabled`.
+    `endpoint.<name>Source.enabled`, with the name in camel case. Sources with the same `attach` share a controller.
     """
 
     name: str

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Annotated, Final, Literal
@@ -61,11 +62,12 @@ class Hostnames:
 
 
 def validate_hostname(text: str) -> str | None:
-    """Return an error message unless `text` is a canonical hostname. A leading `*.` is allowed and counts toward the
-    length.
+    """Return an error message unless `text` is a canonical hostname.
+
+    A leading `*.` is allowed and counts toward the length. A label may start with an underscore (RFC 8552).
     """
-    parent = text.removeprefix("*.")
-    return validate_host_name(parent) or (validate_host_name(f"w.{parent}") if parent != text else None)
+    error = validate_host_name(re.sub(r"^\*(?=\.)|(?<![^.])_", "w", text))
+    return error and (validate_host_name(text.removeprefix("*.")) or error)
 
 
 def split_list(text: str) -> Iterator[str]:
@@ -73,14 +75,12 @@ def split_list(text: str) -> Iterator[str]:
     yield from (item for each in text.split(",") if (item := each.strip()))
 
 
-def partition_hostnames(
-    hostnames: Iterable[str], skipped: Iterable[SkippedHostname] = (), published: Container[str] = frozenset()
-) -> Hostnames:
+def partition_hostnames(hostnames: Iterable[str], published: Container[str] = frozenset()) -> Hostnames:
     """Split hostnames into those to publish and those that are invalid or over the limit.
 
     Names that are already `published` take priority, so new names cannot displace them.
     """
-    valid, invalid = [], {each.hostname: each for each in skipped}
+    valid, invalid = [], {}
     for hostname in sorted(set(hostnames)):
         error = validate_hostname(hostname)
         if error is not None:

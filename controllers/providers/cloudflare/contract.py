@@ -8,12 +8,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
-from functools import partial
 from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import ConfigDict, Field, ValidationError
 
-from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.endpoint import (
+    DEFAULT_TTL_S,
+    NO_OPTIONS,
+    ConversionInput,
+    EndpointConversion,
+    Fragment,
+    Unconvertible,
+    convert_to_standard_records,
+)
 from controllers.api.provider import (
     Display,
     IdentityResource,
@@ -248,7 +255,17 @@ def parse_adopted_ids(source: UnitRecordSet) -> tuple[str, ...] | str:
     return ids
 
 
-convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=True)
+def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
+    """Convert to standard records with the nearest TTL that Cloudflare allows. A TTL of 1 means automatic."""
+    fragments = convert_to_standard_records(request, apex_alias=True)
+    if isinstance(fragments, Unconvertible):
+        return fragments
+    options = request.options or NO_OPTIONS
+    update: dict[str, Any] = {"ttl": min(max(options.ttl or DEFAULT_TTL_S, MIN_TTL_S), MAX_TTL_S)}
+    if options.proxied or options.ttl == 1:
+        update = {"ttl": None, "options": Options(ttl=AutoTtl.AUTO, proxied=options.proxied).dump()}
+    return tuple(each.model_copy(update=update) for each in fragments)
+
 
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 

@@ -8,6 +8,7 @@ from pydantic import Field
 
 from controllers.api.crd import AGE, KindDefinition, PrinterColumn
 from controllers.api.endpoint import (
+    NO_OPTIONS,
     ConversionInput,
     EndpointConversion,
     Fragment,
@@ -66,11 +67,9 @@ def convert_endpoint(endpoint: ConversionInput) -> tuple[Fragment, ...] | Unconv
     fragments = convert_to_standard_records(endpoint, apex_alias=True)
     if isinstance(fragments, Unconvertible) or endpoint.name != APEX or fragments[0].cname is None:
         return fragments
+    ttl_s = (endpoint.options or NO_OPTIONS).ttl or ENDPOINT_ALIAS_TTL_S
     options = Options(alias=AliasTarget(dns_name=fragments[0].cname.target)).dump()
-    return tuple(
-        Fragment(type=each, name=APEX, ttl=ENDPOINT_ALIAS_TTL_S, options=options)
-        for each in (RecordType.A, RecordType.AAAA)
-    )
+    return tuple(Fragment(type=each, name=APEX, ttl=ttl_s, options=options) for each in (RecordType.A, RecordType.AAAA))
 
 
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)

@@ -15,13 +15,12 @@ from pydantic import ConfigDict, Field, ValidationError
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.endpoint import (
-    DEFAULT_TTL_S,
+    NO_OPTIONS,
     ConversionInput,
     EndpointConversion,
     Fragment,
     Unconvertible,
-    address_fragments,
-    split_targets,
+    convert_to_standard_records,
 )
 from controllers.api.provider import (
     Display,
@@ -260,6 +259,13 @@ class Options(Payload):
     ] = None
 
 
+class AdoptionMatch(StrEnum):
+    """The rule for comparing an existing record set with the RecordSet that adopts it."""
+
+    EXACT = "Exact"
+    TARGETS = "Targets"
+
+
 class RecordAdoption(Payload):
     """Adoption of an existing record set."""
 
@@ -267,6 +273,15 @@ class RecordAdoption(Payload):
         bool,
         Field(description="Whether to adopt an existing record set with the same name, type, TTL and values."),
     ] = False
+    match: Annotated[
+        AdoptionMatch,
+        Field(
+            description=(
+                "Exact (the default) requires an identical record set. Targets adopts and updates one whose "
+                "values or alias target the RecordSet keeps, and creates one that is absent."
+            )
+        ),
+    ] = AdoptionMatch.EXACT
 
 
 def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
@@ -289,9 +304,12 @@ def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
         raise ValueError(_format_first_error(error, "options")) from error
 
 
-def is_adoption_enabled(payload: Mapping[str, Any] | None) -> bool:
-    """Return whether adoption is enabled. A malformed payload disables it."""
-    return bool(payload) and dict(payload or {}) == {"enabled": True}
+def parse_adoption(payload: Mapping[str, Any] | None) -> AdoptionMatch | None:
+    """Return the adoption rule, or None if adoption is disabled or the payload is malformed."""
+    try:
+        return RecordAdoption.model_validate(payload).match if payload and payload.get("enabled") is True else None
+    except ValidationError:
+        return None
 
 
 def _format_first_error(error: ValidationError, payload: str) -> str:
@@ -342,6 +360,41 @@ ELB_HOSTED_ZONES: Final = {
     "cn-north-1": ("Z1GDH35T77C1KE", "Z3QFB96KMJ7ED6"),
     "cn-northwest-1": ("ZM7IZAIOVVDZF", "ZQEIKTCZ8352D"),
 }
+REGIONAL_HOSTED_ZONES: Final[Mapping[str, tuple[str | None, str | None]]] = {
+    # region: (VPC endpoints, API Gateway)
+    "af-south-1": ("Z09302161J80N9A7UTP7U", "Z2DHW2332DAMTN"),
+    "ap-east-1": ("Z2LIHJ7PKBEMWN", "Z3FD1VL90ND7K5"),
+    "ap-east-2": ("Z09379811HWP0POAUWVN3", "Z02909591O7FG9Q56HWB1"),
+    "ap-northeast-1": ("Z2E726K9Y6RL4W", "Z1YSHQZHG15GKL"),
+    "ap-northeast-2": ("Z27UANNT0PRK1T", "Z20JF4UZKIW1U8"),
+    "ap-northeast-3": ("Z376B5OMM2JZL2", None),
+    "ap-south-1": ("Z2KVTB3ZLFM7JR", "Z3VO1THU9YC4UR"),
+    "ap-south-2": ("Z0952991RWSF5AHIQDIY", None),
+    "ap-southeast-1": ("Z18LLCSTV4NVNL", "ZL327KTPIQFUL"),
+    "ap-southeast-2": ("ZDK2GCRPAFKGO", "Z2RPCDW04V8134"),
+    "ap-southeast-3": ("Z03881013RZ9BYYZO8N5W", None),
+    "ap-southeast-4": ("Z07508191CO1RNBX3X3AU", None),
+    "ca-central-1": ("ZRCXCF510Y6P9", "Z19DQILCV0OWEC"),
+    "eu-central-1": ("Z273ZU8SZ5RJPC", "Z1U9ULNL0V5AJ3"),
+    "eu-central-2": ("Z045369019J4FUQ4S272E", None),
+    "eu-north-1": ("Z3OWWK6JFDEDGC", "Z3UWIKFBOOGXPP"),
+    "eu-south-1": ("Z2A5FDNRLY7KZG", "Z3BT4WSQ9TDYZV"),
+    "eu-south-2": ("Z014396544HENR57XQCJ", "Z02499852UI5HEQ5JVWX3"),
+    "eu-west-1": ("Z38GZ743OKFT7T", "ZLY8HYME6SFDD"),
+    "eu-west-2": ("Z7K1066E3PUKB", "ZJ5UAJN8Y3Z2Q"),
+    "eu-west-3": ("Z1DWHTMFP0WECP", "Z3KY65QIEKYHQQ"),
+    "me-central-1": ("Z07122992YCEUCB9A9570", "Z08780021BKYYY8U0YHTV"),
+    "me-south-1": ("Z3B95P3VBGEQGY", "Z20ZBPC0SS8806"),
+    "sa-east-1": ("Z2LXUWEVLCVZIB", "ZCMLWB8V5SYIT"),
+    "us-east-1": ("Z7HUB22UULQXV", "Z1UJRXOUMOOFQ8"),
+    "us-east-2": ("ZC8PG0KIFKBRI", "ZOJJZC49E0EPZ"),
+    "us-gov-east-1": ("Z2MU5TEIGO9WXB", "Z3SE9ATJYCRCZJ"),
+    "us-gov-west-1": ("Z12529ZODG2B6H", "Z1K6XKP9SAGWDV"),
+    "us-west-1": ("Z12I86A8N7VCZO", "Z2MUQ32089INYE"),
+    "us-west-2": ("Z1YSA3EXCYUU9Z", "Z2OJLYMUO9EFXC"),
+}
+CLOUDFRONT_HOSTED_ZONE: Final = "Z2FDTNDATAQYW2"
+GLOBAL_ACCELERATOR_HOSTED_ZONE: Final = "Z2BJ6XQ5FK7U4H"
 
 
 @dataclass(frozen=True, slots=True)
@@ -380,33 +433,47 @@ def _is_china_region(region: str) -> bool:
     return region.startswith("cn-")
 
 
+def _service_zone_id(hostname: str) -> str | None:
+    """Return the canonical hosted zone of an AWS service other than Elastic Load Balancing."""
+    match hostname.split("."):
+        case [_, *_, "cloudfront", "net"]:
+            return CLOUDFRONT_HOSTED_ZONE
+        case [_, *_, "awsglobalaccelerator", "com"]:
+            return GLOBAL_ACCELERATOR_HOSTED_ZONE
+        case [_, *_, region, "vpce", "amazonaws", "com"] if region in REGIONAL_HOSTED_ZONES:
+            return REGIONAL_HOSTED_ZONES[region][0]
+        case [_, *_, "execute-api", region, "amazonaws", "com"] if region in REGIONAL_HOSTED_ZONES:
+            return REGIONAL_HOSTED_ZONES[region][1]
+        case _:
+            return None
+
+
 def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
-    """Convert IP targets to A and AAAA records, or a load balancer host name to A and AAAA aliases."""
-    split = split_targets(request)
-    if isinstance(split, Unconvertible):
-        return split
-    addresses, names = split
-    if addresses:
-        return address_fragments(request.name, addresses, DEFAULT_TTL_S)
-    if len(names) > 1:
-        return Unconvertible("SeveralHostnames", f"An alias must have exactly one target, got {len(names)} host names.")
-    balancer = parse_load_balancer(names[0])
-    if balancer is None:
-        return Unconvertible(
-            "UnknownAliasTarget", f"Cannot create an alias to {names[0]} because it is not an Elastic Load Balancer."
-        )
-    if balancer.zone_id is None:
+    """Convert an AWS host name to A and AAAA aliases, and other targets to standard records.
+
+    On request, a name in the same zone becomes an alias too.
+    """
+    options, target = request.options or NO_OPTIONS, request.targets[0].value
+    if len(set(request.targets)) > 1 or options.alias is False:
+        return convert_to_standard_records(request, apex_alias=False)
+    balancer = parse_load_balancer(target)
+    if balancer is not None and balancer.zone_id is None:
         return Unconvertible(
             "UnknownRegion",
-            f"Cannot create an alias to {names[0]} because the Elastic Load Balancer hosted zone ID "
+            f"Cannot create an alias to {target} because the Elastic Load Balancer hosted zone ID "
             f"for region {balancer.region} is unknown.",
         )
-    options = _alias_options(names[0], balancer.zone_id)
-    return tuple(Fragment(type=each, name=request.name, options=options) for each in (RecordType.A, RecordType.AAAA))
-
-
-def _alias_options(hostname: str, zone_id: str) -> dict[str, Any]:
-    return {"alias": {"dnsName": f"{hostname}.", "hostedZoneID": zone_id, "evaluateTargetHealth": False}}
+    zone_id = balancer.zone_id if balancer is not None else _service_zone_id(target)
+    if options.alias and f".{target}".endswith(f".{request.zone.domain_name}"):
+        if request.zone.id is None:
+            return Unconvertible("UnknownAliasTarget", f"An alias to {target} requires the Zone to be Programmed.")
+        zone_id = request.zone.id
+    if zone_id is None:
+        return convert_to_standard_records(request, apex_alias=False)
+    # Route 53 does not allow health evaluation for CloudFront distributions.
+    evaluate = options.evaluate_target_health is not False and zone_id != CLOUDFRONT_HOSTED_ZONE
+    alias = {"alias": {"dnsName": f"{target}.", "hostedZoneID": zone_id, "evaluateTargetHealth": evaluate}}
+    return tuple(Fragment(type=each, name=request.name, options=alias) for each in (RecordType.A, RecordType.AAAA))
 
 
 ENDPOINT: Final = EndpointConversion(ProviderBinding.for_provider(PROVIDER_NAME).provider, convert_endpoint)

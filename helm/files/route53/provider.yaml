@@ -170,6 +170,14 @@ spec:
                 type: boolean
                 description: Whether to adopt an existing record set with the same name, type, TTL and values.
                 default: false
+              match:
+                type: string
+                description: Exact (the default) requires an identical record set. Targets adopts and updates one whose values
+                  or alias target the RecordSet keeps, and creates one that is absent.
+                enum:
+                - Exact
+                - Targets
+                default: Exact
         statusProviderData:
           openAPIV3Schema:
             type: object

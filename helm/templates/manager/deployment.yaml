@@ -23,8 +23,11 @@
 {{- end }}
 {{- range $key, $source := .Values.endpoint }}
 {{- if hasSuffix "Source" $key }}
-- --{{ trimSuffix "Source" $key }}-source-enabled={{ $source.enabled }}
+- --{{ trimSuffix "Source" $key | lower }}-source-enabled={{ $source.enabled }}
 {{- end }}
+{{- end }}
+{{- range (.Values.endpoint.ingressSource).classes }}
+- --ingress-class={{ . }}
 {{- end }}
 {{- with .Values.tracing.endpoint }}
 - --traces-endpoint={{ . }}

@@ -2,8 +2,8 @@
 {{- /* `make manifests` generates files/rbac.yaml from controllers/rbac.py. */}}
 {{- $rbac := .Files.Get "files/rbac.yaml" | fromYaml }}
 {{- $features := list $rbac.core }}
-{{- range $name, $rules := $rbac.sources }}
-{{- if (get $.Values.endpoint (print $name "Source")).enabled }}{{ $features = append $features $rules }}{{ end }}
+{{- range $key, $source := .Values.endpoint }}
+{{- if and (hasSuffix "Source" $key) $source.enabled }}{{ $features = append $features (get $rbac.sources (trimSuffix "Source" $key | lower)) }}{{ end }}
 {{- end }}
 {{- range include "dns-api.enabled" . | fromJsonArray }}{{ $features = append $features (get $rbac.providers .) }}{{ end }}
 {{- range include "dns-api.converting" . | fromJsonArray }}{{ $features = append $features (get $rbac.conversions .) }}{{ end }}

@@ -97,6 +97,15 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
     _build_builtin_resource(
         "discovery.k8s.io/v1", "EndpointSlice", "endpointslices", namespaced=True, has_generation=True
     ),
+    _build_builtin_resource(
+        "networking.k8s.io/v1",
+        "Ingress",
+        "ingresses",
+        namespaced=True,
+        short_names=("ing",),
+        has_status=True,
+        has_generation=True,
+    ),
     CUSTOM_RESOURCE_DEFINITION,
     _build_builtin_resource(
         "apiregistration.k8s.io/v1",

@@ -21,9 +21,10 @@ from controllers.api.endpoint import (
 )
 from controllers.api.group import API_VERSION, NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
-from controllers.apps.gateway.plan import GATEWAYS, HTTP_ROUTES
 from controllers.apps.registry import AppsConfig
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
+from controllers.apps.source.service import SERVICES
 from controllers.manager import Manager, ManagerConfig
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL

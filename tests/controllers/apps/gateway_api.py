@@ -1,19 +1,23 @@
-"""Minimal Gateway and HTTPRoute CRDs."""
+"""Minimal CRDs of the sources."""
 
 from __future__ import annotations
 
 from typing import Any
 
+from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
+from kube.objects import ResourceRef
+
 
 def definitions() -> list[dict[str, Any]]:
-    return [_definition("gateways", "Gateway"), _definition("httproutes", "HTTPRoute")]
+    return [definition(GATEWAYS), definition(HTTP_ROUTES)]
 
 
-def _definition(plural: str, kind: str) -> dict[str, Any]:
+def definition(ref: ResourceRef) -> dict[str, Any]:
+    plural, kind = ref.plural, ref.kind
     anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     schema = {"type": "object", "properties": {"spec": anything, "status": anything}}
     version = {
-        "name": "v1",
+        "name": ref.version,
         "served": True,
         "storage": True,
         "schema": {"openAPIV3Schema": schema},
@@ -23,11 +27,11 @@ def _definition(plural: str, kind: str) -> dict[str, Any]:
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
         "metadata": {
-            "name": f"{plural}.gateway.networking.k8s.io",
+            "name": f"{plural}.{ref.group}",
             "annotations": {"api-approved.kubernetes.io": "unapproved, a test"},
         },
         "spec": {
-            "group": "gateway.networking.k8s.io",
+            "group": ref.group,
             "names": {"kind": kind, "listKind": f"{kind}List", "plural": plural, "singular": kind.lower()},
             "scope": "Namespaced",
             "versions": [version],

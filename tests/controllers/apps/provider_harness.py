@@ -37,8 +37,8 @@ class ProviderHarness(Harness):
     async def identity(self, name: str, namespace: str = NAMESPACE) -> None:
         await self.create(PENS, name, {"colour": "blue"}, namespace)
 
-    async def provider_zone(self, name: str, domain: str, zone_class: dict[str, str]) -> None:
-        await self.zone(name, domain, provider=PROVIDER, zone_class=zone_class)
+    async def provider_zone(self, name: str, domain: str, zone_class: dict[str, str], **spec: Any) -> None:
+        await self.zone(name, domain, provider=PROVIDER, zone_class=zone_class, **spec)
 
     async def until_accepted(self, status: str, name: str) -> None:
         """Wait for the Zone's Accepted condition to have the given status."""

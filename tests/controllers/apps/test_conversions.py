@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.api.endpoint import ConversionInput, EndpointConversion, Fragment, Unconvertible
-from controllers.apps.gateway.plan import intersect_hostnames
+from controllers.apps.source.gateway_plan import intersect_hostnames
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
@@ -48,7 +48,7 @@ def test_conversion_rejects_mixed_targets_and_multiple_hostnames(conversion: End
     assert convert(conversion, "one.lb.test", "two.lb.test") == "SeveralHostnames"
 
 
-@pytest.mark.parametrize("conversion", [HOSTED, EXTERNAL, CLOUDFLARE], ids=lambda each: each.provider.name)
+@pytest.mark.parametrize("conversion", ALL, ids=lambda each: each.provider.name)
 def test_hostname_target_converts_to_cname(conversion: EndpointConversion) -> None:
     assert convert(conversion, "lb.test") == [
         {"type": "CNAME", "name": "app", "ttl": 300, "cname": {"target": "lb.test"}}
@@ -77,7 +77,7 @@ def test_route53_converts_load_balancer_to_a_and_aaaa_aliases(name: str) -> None
     alias = {
         "dnsName": "x-1.us-east-1.elb.amazonaws.com.",
         "hostedZoneID": "Z35SXDOTRQ7X7K",
-        "evaluateTargetHealth": False,
+        "evaluateTargetHealth": True,
     }
     assert all(each["options"] == {"alias": alias} for each in found)
     Options.model_validate(found[0]["options"], strict=True)
@@ -114,7 +114,7 @@ def test_load_balancer_zone_id_lookup_matches_whole_labels(hostname: str, zone_i
 
 
 def test_route53_rejects_hostname_that_is_not_a_load_balancer() -> None:
-    assert convert(ROUTE53, "lb.test") == "UnknownAliasTarget"
+    assert convert(ROUTE53, "lb.test", name="@") == "ApexHostname"
 
 
 @pytest.mark.parametrize("hostname", ["a.mars-1.elb.amazonaws.com", "a.elb.mars-1.amazonaws.com"])
@@ -162,3 +162,42 @@ def test_conversion_does_not_duplicate_addresses(addresses: list[str]) -> None:
 )
 def test_route_and_listener_hostname_intersection(routes: list[str], listener: str, found: set[str]) -> None:
     assert intersect_hostnames(routes, listener) == found
+
+
+ELB = "a.eu-west-1.elb.amazonaws.com"
+
+
+@pytest.mark.parametrize(
+    ("target", "options", "expected"),
+    [
+        (ELB, {"evaluateTargetHealth": False, "ttl": 5}, ("Z32O12XQLNTSW2", False)),
+        (ELB, {"alias": False}, None),
+        ("d1.cloudfront.net", {}, ("Z2FDTNDATAQYW2", False)),
+        ("d1.execute-api.eu-west-1.amazonaws.com", {}, ("ZLY8HYME6SFDD", True)),
+        ("www.example.test", {"alias": True}, ("ZOWN", True)),
+        ("www.example.test", {}, None),
+        ("notexample.test", {"alias": True}, None),
+    ],
+)
+def test_route53_chooses_between_alias_and_cname(target: str, options: dict[str, Any], expected: object) -> None:
+    given = {
+        **conversion_input(target).dump(),
+        "options": options,
+        "zone": {"domainName": "example.test", "id": "ZOWN"},
+    }
+    found = ROUTE53.convert(ConversionInput.model_validate(given))
+    assert isinstance(found, tuple)
+    alias = (found[0].options or {}).get("alias")
+    assert (alias and (alias["hostedZoneID"], alias["evaluateTargetHealth"])) == expected
+
+
+@pytest.mark.parametrize(
+    ("conversion", "requested", "ttl"), [(HOSTED, 5, 5), (CLOUDFLARE, 5, 60), (CLOUDFLARE, 1, None)]
+)
+def test_requested_ttl_is_adjusted_to_the_provider(
+    conversion: EndpointConversion, requested: int, ttl: int | None
+) -> None:
+    given = {**conversion_input("lb.test", name="@").dump(), "options": {"ttl": requested}}
+    found = conversion.convert(ConversionInput.model_validate(given))
+    assert isinstance(found, tuple)
+    assert {each.ttl for each in found} == {ttl}

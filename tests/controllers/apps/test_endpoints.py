@@ -86,7 +86,7 @@ async def test_zone_annotation_enables_adoption(harness: Harness) -> None:
     await harness.endpoint("one", ["app.example.test", "app.aws.test"])
     await harness.until_reason("one", "app.aws.test", "True/Resolved")
     found = {each["spec"]["zoneRef"]["name"]: each["spec"] for each in (await harness.client.list(RECORD_SETS)).items}
-    assert found["aws"]["adoption"] == {"enabled": True}
+    assert found["aws"]["adoption"] == {"enabled": True, "match": "Targets"}
     assert "adoption" not in found["zone"], "the hosted provider does not support adoption"
 
 
@@ -98,10 +98,10 @@ async def test_generated_route53_aliases_pass_admission(harness: Harness) -> Non
     found = {each["spec"]["type"]: each["spec"] for each in (await harness.client.list(RECORD_SETS)).items}
     assert set(found) == {"A", "AAAA"}
     for spec in found.values():
-        assert (spec["name"], spec["adoption"], "ttl" in spec) == ("@", {"enabled": True}, False)
+        assert (spec["name"], spec["adoption"], "ttl" in spec) == ("@", {"enabled": True, "match": "Targets"}, False)
         assert spec["options"]["alias"]["hostedZoneID"] == "Z32O12XQLNTSW2"
     await harness.endpoint("two", ["other.example.test"], "lb.elsewhere.test")
-    await harness.until_reason("two", "other.example.test", "False/EndpointRecordSetConversionFailed")
+    await harness.until_reason("two", "other.example.test", "True/Resolved")
 
 
 async def test_generated_cloudflare_apex_cname_passes_admission(harness: Harness) -> None:

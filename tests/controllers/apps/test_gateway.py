@@ -7,23 +7,23 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS
-from controllers.apps.gateway.plan import (
+from controllers.api.endpoint import ENDPOINT_RECORD_SETS, HostnameSpec
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames
+from controllers.apps.source.gateway_plan import (
     GATEWAYS,
     HTTP_ROUTES,
     Gateway,
-    HttpRoute,
-    endpoint_key,
+    Route,
     parse_gateway,
-    parse_http_route,
+    parse_route,
     plan_endpoint,
 )
-from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames
+from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from kube.timestamp import format_time, utc_now
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 
-EDGE = endpoint_key(ObjectKey(NAMESPACE, "edge")).name
+EDGE = endpoint_key(GATEWAYS, ObjectKey(NAMESPACE, "edge")).name
 A = ("a", "A", "192.0.2.1")
 B = ("b", "A", "192.0.2.1")
 
@@ -161,10 +161,10 @@ def make_gateway(namespaces: str, hostname: str = "*.example.test") -> Gateway:
     return parse_gateway({"metadata": metadata, "spec": {"listeners": [listener]}})
 
 
-def route(namespace: str, *hostnames: str, name: str = "route", accepted: bool = True) -> HttpRoute:
+def route(namespace: str, *hostnames: str, name: str = "route", accepted: bool = True) -> Route:
     parent = {"name": "edge", "namespace": NAMESPACE}
     condition: dict[str, Any] = {"type": "Accepted", "status": "True", "observedGeneration": 1}
-    return parse_http_route(
+    return parse_route(
         {
             "metadata": {"namespace": namespace, "name": name, "uid": "u", "resourceVersion": "1", "generation": 1},
             "spec": {"hostnames": list(hostnames), "parentRefs": [parent]},
@@ -173,8 +173,9 @@ def route(namespace: str, *hostnames: str, name: str = "route", accepted: bool =
     )
 
 
-def plan_hostnames(gateway: Gateway, *routes: HttpRoute, published: frozenset[str] = frozenset()) -> Hostnames:
-    return plan_endpoint(gateway, routes, {}, published, utc_now()).endpoint.hostnames
+def plan_hostnames(gateway: Gateway, *routes: Route, published: frozenset[str] = frozenset()) -> Hostnames:
+    specs = {name: HostnameSpec(hostname=name) for name in published}
+    return plan_endpoint(gateway, routes, {}, specs, utc_now()).partition(published)
 
 
 def make_hostnames(number: int, suffix: str) -> list[str]:

@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from controllers.apps.gateway.plan import GATEWAYS
 from controllers.apps.registry import AppsConfig
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
 from controllers.apps.shared.context import AppContext
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.gateway_plan import GATEWAYS
+from controllers.apps.source.service import SERVICES
 from kube.objects import ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 

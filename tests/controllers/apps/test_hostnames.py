@@ -7,13 +7,20 @@ from pathlib import Path
 import pytest
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
+from controllers.api.group import RECORD_SETS
 from controllers.apps.registry import AppsConfig
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES, parse_hostnames
-from controllers.apps.shared.hostnames import validate_hostname
+from controllers.apps.shared.hostnames import Hostnames, partition_hostnames, validate_hostname
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, parse_annotations
+from controllers.apps.source.gateway_plan import GATEWAYS
+from controllers.apps.source.service import SERVICES
 from kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import Notebook
+
+
+def parse_hostnames(annotations: dict[str, str]) -> Hostnames:
+    return partition_hostnames(parse_annotations(annotations, {"hostname"}).hostnames)
 
 
 @pytest.mark.parametrize(
@@ -69,16 +76,19 @@ def test_hostnames_over_limit_are_reported_as_skipped() -> None:
     assert {each.reason for each in found.skipped} == {EndpointReason.TOO_MANY_HOSTNAMES}
 
 
-async def test_second_source_takes_over_hostname_after_first_is_deleted(tmp_path: Path) -> None:
+async def test_sources_share_one_record_set_until_the_last_is_deleted(tmp_path: Path) -> None:
     async with ProviderHarness(tmp_path, AppsConfig(sources=frozenset({"gateway", "service"})), Notebook()) as harness:
         await harness.provider_zone("zone", "example.test", READY)
         await harness.service("shop", "app.example.test", "192.0.2.1")
         await harness.until_programmed("app")
+        (before,) = (await harness.client.list(RECORD_SETS)).items
         await harness.gateway("edge", "192.0.2.2")
         await harness.route("one", "edge", "app.example.test")
-        first, second = ("app", "A", "192.0.2.1"), ("app", "A", "192.0.2.2")
-        await harness.until_records(first, second)
-        await harness.until_conflict()
+        await harness.until_records(("app", "A", "192.0.2.1,192.0.2.2"))
         await harness.client.delete(SERVICES, namespace=NAMESPACE, name="shop")
-        await harness.until_records(second)
+        await harness.until_records(("app", "A", "192.0.2.2"))
         await harness.until_programmed("app")
+        (after,) = (await harness.client.list(RECORD_SETS)).items
+        assert after["metadata"]["uid"] == before["metadata"]["uid"]
+        await harness.client.delete(GATEWAYS, namespace=NAMESPACE, name="edge")
+        await harness.until_records()

@@ -113,9 +113,7 @@ async def test_address_shared_with_another_endpoint_is_not_withdrawn(tmp_path: P
         await harness.endpoint("one", ["app.example.test"], "192.0.2.1", "192.0.2.3")
         await harness.until_programmed("app")
         await harness.endpoint("two", ["app.example.test"], "192.0.2.1", "192.0.2.2")
-        both = {("app", "A", "192.0.2.1,192.0.2.3"), ("app", "A", "192.0.2.1,192.0.2.2")}
-        await harness.until_records(*both)
-        await harness.until_conflict()
+        await harness.until_records(("app", "A", "192.0.2.1,192.0.2.2,192.0.2.3"))
         await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
         await harness.until_records(("app", "A", "192.0.2.1,192.0.2.2"))
         assert await withdrawals(harness) == {("app", "192.0.2.3")}
@@ -124,13 +122,13 @@ async def test_address_shared_with_another_endpoint_is_not_withdrawn(tmp_path: P
 async def test_unpublished_address_is_not_withdrawn(tmp_path: Path) -> None:
     async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as harness:
         await enable_withdrawals(harness)
-        await harness.provider_zone("zone", "example.test", READY)
+        await harness.provider_zone("zone", "example.test", READY, allowedRecordSets=[grant("elsewhere", "app")])
         await harness.endpoint("one", ["app.example.test"], "192.0.2.1")
         await harness.until_programmed("app")
-        await harness.endpoint("two", ["app.example.test"], "192.0.2.2")
+        await harness.endpoint("two", ["app.example.test"], "192.0.2.2", namespace="elsewhere")
         await harness.until_records(APP, ("app", "A", "192.0.2.2"))
         await harness.until_conflict()
-        await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="two")
+        await harness.client.delete(ENDPOINT_RECORD_SETS, namespace="elsewhere", name="two")
         await harness.until_records(APP)
         assert await withdrawals(harness) == set()
 

@@ -6,20 +6,16 @@ import pytest
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
 from controllers.api.group import RECORD_SETS
-from controllers.apps.service.controller import (
-    HOSTNAMES_ANNOTATION,
-    LEGACY_ANNOTATION,
-    LEGACY_CONTROLLER,
-    LEGACY_TARGET,
-    SERVICES,
-    endpoint_key,
-)
-from controllers.runtime.recorder import EVENTS
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.service import SERVICES
+from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from tests.controllers.apps.conftest import NAMESPACE, Harness, WriteBlocker
 from tools.control_plane import binary_dir
 
-SHOP = endpoint_key(ObjectKey(NAMESPACE, "shop"))
+LEGACY_ANNOTATION = "external-dns.alpha.kubernetes.io/hostname"
+LEGACY_CONTROLLER = "external-dns.alpha.kubernetes.io/controller"
+SHOP = endpoint_key(SERVICES, ObjectKey(NAMESPACE, "shop"))
 RECORD = ("shop", "A", "192.0.2.1")
 
 
@@ -121,34 +117,12 @@ async def test_retirement_annotation_is_copied_to_endpoint(harness: Harness) -> 
     await harness.until(is_removed)
 
 
-@pytest.mark.parametrize(
-    ("annotation", "value", "message"),
-    [
-        (LEGACY_TARGET, "lb.elsewhere.test", "target is not supported"),
-        (LEGACY_TARGET, "", "target is not supported"),
-        (LEGACY_CONTROLLER, "other", "assigns the Service to 'other'"),
-    ],
-)
-async def test_unsupported_external_dns_annotation_skips_hostname_and_emits_event(
-    harness: Harness, annotation: str, value: str, message: str
-) -> None:
+async def test_other_controller_excludes_service_unless_it_has_native_hostnames(harness: Harness) -> None:
     await harness.zone("zone", "example.test")
     await harness.service("shop", "shop.example.test", "192.0.2.1", annotation=LEGACY_ANNOTATION)
     await harness.until_records(RECORD)
-    await harness.annotate(SERVICES, "shop", {annotation: value})
+    await harness.annotate(SERVICES, "shop", {LEGACY_CONTROLLER: "other"})
     await harness.until_records()
-
-    async def has_event() -> bool:
-        events = (await harness.client.list(EVENTS, namespace=NAMESPACE)).items
-        found = [each for each in events if each["reason"] == "EndpointHostnameLeftOut"]
-        return any(
-            each["involvedObject"]["name"] == "shop"
-            and "shop.example.test" in each["message"]
-            and message in each["message"]
-            for each in found
-        )
-
-    await harness.until(has_event)
     await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "www.example.test"})
     await harness.until_records(("www", "A", "192.0.2.1"))
 
@@ -164,7 +138,7 @@ async def test_default_external_dns_controller_name_is_accepted(harness: Harness
 
 
 async def test_rejected_endpoint_is_retried(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("controllers.apps.shared.endpoint.REJECTED_RETRY_S", 0.2)
+    monkeypatch.setattr("controllers.apps.source.writer.REJECTED_RETRY_S", 0.2)
     blocker = WriteBlocker(harness, ENDPOINT_RECORD_SETS)
     await harness.zone("zone", "example.test")
     await harness.service("shop", "shop.example.test", "192.0.2.1")
@@ -176,7 +150,7 @@ async def test_rejected_endpoint_is_retried(harness: Harness, monkeypatch: pytes
 async def test_endpoint_is_created_after_conflicting_one_is_deleted(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("controllers.apps.shared.endpoint.REJECTED_RETRY_S", 0.2)
+    monkeypatch.setattr("controllers.apps.source.writer.REJECTED_RETRY_S", 0.2)
     await harness.zone("zone", "example.test")
     await harness.endpoint(SHOP.name, ["mine.example.test"])
     await harness.service("shop", "shop.example.test", "192.0.2.1")

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from controllers.api.zone import Zone, parse_zone
 from controllers.apps.endpoint.inputs import domain_suffixes, select_zone
-from controllers.apps.gateway.plan import HttpRoute, RouteAcceptance, evaluate_route, parse_http_route
+from controllers.apps.source.gateway_plan import Route, RouteAcceptance, evaluate_route, parse_route
 
 LABELS = st.sampled_from(["a", "b", "ab", "test"])
 NAMES = st.lists(LABELS, min_size=1, max_size=4).map(".".join)
@@ -61,10 +61,10 @@ def test_zone_with_longest_matching_domain_is_selected(hostname: str, domains: l
     assert chosen(hostname, *(zone(each, each) for each in domains)) == best
 
 
-def route(*parents: dict[str, Any], generation: int = 2, refs: int = 1) -> HttpRoute:
+def route(*parents: dict[str, Any], generation: int = 2, refs: int = 1) -> Route:
     metadata = {"namespace": "default", "name": "route", "generation": generation}
     spec = {"hostnames": ["a.test"], "parentRefs": [{"name": f"gateway-{number}"} for number in range(refs)]}
-    return parse_http_route({"metadata": metadata, "spec": spec, "status": {"parents": list(parents)}})
+    return parse_route({"metadata": metadata, "spec": spec, "status": {"parents": list(parents)}})
 
 
 def parent_status(status: str, number: int = 0, *, ago_s: float = 0, generation: int = 2, **ref: Any) -> dict[str, Any]:
@@ -117,7 +117,7 @@ def parent_status(status: str, number: int = 0, *, ago_s: float = 0, generation:
         ),
     ],
 )
-def test_route_acceptance_is_derived_from_parent_statuses(found: HttpRoute, expected: RouteAcceptance) -> None:
+def test_route_acceptance_is_derived_from_parent_statuses(found: Route, expected: RouteAcceptance) -> None:
     assert evaluate_route(found, NOW, GRACE_S).acceptance is expected
 
 

@@ -36,6 +36,21 @@ def test_create_service_and_service_account(kubectl: Command) -> None:
     assert kubectl.ok("create", "serviceaccount", "robot") == "serviceaccount/robot created\n"
 
 
+def test_create_ingress(kubectl: Command) -> None:
+    create = (
+        "create",
+        "ingress",
+        "web",
+        "--class=edge",
+        "--rule=a.test/x*=web:80,tls=key",
+        "--default-backend=web:http",
+    )
+    expected = kubectl.json(*create, "--dry-run=client")["spec"]
+    kubectl.ok(*create)
+    assert kubectl.json("get", "ingress", "web")["spec"] == expected
+    assert kubectl.ok("get", "ing", "--no-headers").split()[:5] == ["web", "edge", "a.test", "80,", "443"]
+
+
 def test_edit_saves_editor_changes(kubectl: Command, tmp_path: Path) -> None:
     editor = tmp_path / "editor"
     editor.write_text("#!/bin/sh\nsed -i 's/replicas: 1/replicas: 5/' \"$1\"\n")

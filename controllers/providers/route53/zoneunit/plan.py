@@ -13,16 +13,18 @@ from typing import Final
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.replacement import find_replacements, replacement_blocked
 from controllers.providers.route53.codec import (
+    Alias,
     Change,
     ChangeAction,
     ObservedRecords,
     RecordKey,
+    RecordValues,
     Route53Record,
     batch_size,
     fingerprint,
     txt_strings,
 )
-from controllers.providers.route53.contract import is_adoption_enabled
+from controllers.providers.route53.contract import AdoptionMatch, parse_adoption
 from controllers.providers.route53.zoneunit.state import DesiredRecordSet, RecordSetState
 from kube.objects import ObjectKey
 
@@ -167,9 +169,9 @@ def _plan_sync(
         return _skip(item, current, NOT_ALLOWED)
     if item.record is None:
         return _skip(item, current)
-    can_adopt = is_adoption_enabled(item.source.adoption)
+    adoption = parse_adoption(item.source.adoption)
     if not existing:
-        if current is None and can_adopt and not replaces:
+        if current is None and adoption is AdoptionMatch.EXACT and not replaces:
             return _skip(item, current, NOT_FOUND)
         intended = replace(owned_state, intent=fingerprint(item.record))
         return ItemPlan(
@@ -191,11 +193,23 @@ def _plan_sync(
             if same
             else _plan_update(item, item.record, existing[0], owned_state)
         )
-    if can_adopt:
-        return (
-            ItemPlan(item, ItemAction.ADOPT, final_state=owned_state) if same else _skip(item, None, ADOPTION_MISMATCH)
-        )
-    return _skip(item, None, NOT_OWNED)
+    if adoption is None:
+        return _skip(item, None, NOT_OWNED)
+    if same:
+        return ItemPlan(item, ItemAction.ADOPT, final_state=owned_state)
+    if adoption is AdoptionMatch.TARGETS and _keeps_targets(item.record, existing[0]):
+        # The record set stays unowned if the update is blocked or rejected.
+        return replace(_plan_update(item, item.record, existing[0], owned_state), current_state=None)
+    return _skip(item, None, ADOPTION_MISMATCH)
+
+
+def _keeps_targets(desired: Route53Record, existing: Route53Record) -> bool:
+    match desired.content, existing.content:
+        case Alias(new), Alias(old):
+            return new.removeprefix("dualstack.") == old.removeprefix("dualstack.")
+        case RecordValues(values=new_values), RecordValues(values=old_values):
+            return old_values <= new_values
+    return False
 
 
 def _plan_update(

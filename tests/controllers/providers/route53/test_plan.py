@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -11,14 +12,15 @@ from controllers.providers.route53.codec import (
     ChangeAction,
     RecordKey,
     Route53Record,
+    build_alias_record,
     build_record,
     fingerprint,
     parse_record,
 )
 from controllers.providers.route53.contract import (
     Parameters,
-    is_adoption_enabled,
     parse_adopted_zone_id,
+    parse_adoption,
     parse_alias_target,
     parse_parameters,
 )
@@ -138,6 +140,20 @@ def test_adoption_requires_existing_matching_record_set() -> None:
     assert plan_one(desired(adoption={"enabled": False}), None, observed()).condition == NOT_OWNED
 
 
+def test_adoption_by_targets_creates_or_updates_but_never_redirects() -> None:
+    adopting: dict[str, Any] = {"adoption": {"enabled": True, "match": "Targets"}}
+    assert actions(plan_one(desired(**adopting))) == [ChangeAction.CREATE]
+    assert actions(plan_one(desired(**adopting), None, observed(ttl=5))) == [ChangeAction.UPSERT]
+    other = parse_record({**observed().raw, "ResourceRecords": [{"Value": "203.0.113.9"}]})
+    assert plan_one(desired(**adopting), None, other).condition == ADOPTION_MISMATCH
+    key = observed().key
+    item = replace(desired(**adopting), record=build_alias_record(key, "lb.test.", "Z1", evaluate_target_health=True))
+    for name, expected in (("dualstack.lb.test.", [ChangeAction.UPSERT]), ("dualstack.other.test.", [])):
+        assert (
+            actions(plan_one(item, None, build_alias_record(key, name, "Z1", evaluate_target_health=False))) == expected
+        )
+
+
 def test_disallowed_record_set_can_only_be_deleted() -> None:
     assert plan_one(desired(allowed=False), OWNED, observed(ttl=5)).condition == NOT_ALLOWED
     assert plan_one(desired(allowed=False)).condition == NOT_ALLOWED
@@ -197,9 +213,9 @@ def test_malformed_adoption_payloads_are_rejected() -> None:
         with pytest.raises(ValueError, match=r"^adoption\."):
             parse_adopted_zone_id(broken)
     assert parse_alias_target({}) is None
-    assert is_adoption_enabled({"enabled": True})
-    assert not is_adoption_enabled({"enabled": "true"})
-    assert not is_adoption_enabled(None)
+    assert parse_adoption({"enabled": True})
+    assert not parse_adoption({"enabled": "true"})
+    assert not parse_adoption(None)
 
 
 def test_parameters_have_safe_defaults_and_report_errors() -> None:

@@ -1,4 +1,4 @@
-"""Pure computation of the hostnames and targets that a Gateway and its HTTPRoutes publish.
+"""Pure computation of the hostnames and targets that a Gateway and its routes publish.
 
 Gateway controllers restart and status lags behind spec, so a route's hostnames are withdrawn only after its
 current generation has been Accepted=False for a grace period.
@@ -12,23 +12,37 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Any, Final
 
-from controllers.api.endpoint import ENDPOINT_GROUP, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION, EndpointReason
+from controllers.api.endpoint import (
+    MAX_HOSTNAMES,
+    EndpointOptions,
+    EndpointReason,
+    merge_options,
+)
 from controllers.api.meta import LabelSelector, selector_matches
-from controllers.apps.endpoint.plan import hashed_name
-from controllers.apps.shared.endpoint import DesiredEndpoint, Targets, parse_targets
 from controllers.apps.shared.hostnames import (
     MAX_SKIPPED_HOSTNAMES,
-    Hostnames,
     SkippedHostname,
-    partition_hostnames,
     round_robin,
 )
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from controllers.apps.source.annotations import COMMON_NAMES, Annotations, parse_annotations
+from controllers.apps.source.plan import (
+    KEEP,
+    DesiredEndpoint,
+    DesiredHostname,
+    Published,
+    SourceWarning,
+    Targets,
+    classify_targets,
+    parse_targets,
+)
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
 GATEWAY_API_GROUP: Final = "gateway.networking.k8s.io"
 GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "httproutes", "HTTPRoute")
-HTTP_PROTOCOLS: Final = frozenset({"HTTP", "HTTPS"})
+GRPC_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "grpcroutes", "GRPCRoute")
+TLS_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tlsroutes", "TLSRoute")
+PROTOCOLS: Final = {HTTP_ROUTES: ("HTTP", "HTTPS"), GRPC_ROUTES: ("HTTP", "HTTPS"), TLS_ROUTES: ("TLS",)}
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +65,7 @@ class Gateway:
     """The Gateway fields that affect DNS."""
 
     meta: ObjectMeta
+    annotations: Annotations
     listeners: tuple[Listener, ...]
     addresses: Targets
 
@@ -82,29 +97,44 @@ class RouteParentStatus:
 
 
 @dataclass(frozen=True, slots=True)
-class HttpRoute:
-    """The HTTPRoute fields that affect DNS."""
+class Route:
+    """The route fields that affect DNS. An empty hostname stands for the listener's."""
 
+    ref: ResourceRef
     meta: ObjectMeta
+    annotations: Annotations
     hostnames: tuple[str, ...]
     parents: tuple[ParentRef, ...]
     parent_statuses: tuple[RouteParentStatus, ...]
+
+    @property
+    def active(self) -> bool:
+        return not (self.meta.deleting or self.annotations.excluded)
 
 
 def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
     """Parse a Gateway. Raises ValueError or KeyError if it is malformed."""
     listeners = (obj.get("spec") or {}).get("listeners") or ()
     addresses = (obj.get("status") or {}).get("addresses") or ()
-    return Gateway(ObjectMeta.parse(obj), tuple(map(_parse_listener, listeners)), _parse_addresses(addresses))
+    meta = ObjectMeta.parse(obj)
+    annotations = parse_annotations(meta.annotations, {"target"})
+    targets = classify_targets(annotations.targets) if annotations.targets else _parse_addresses(addresses)
+    return Gateway(meta, annotations, tuple(map(_parse_listener, listeners)), targets)
 
 
-def parse_http_route(obj: Mapping[str, Any]) -> HttpRoute:
-    """Parse an HTTPRoute. Raises ValueError or KeyError if it is malformed."""
+def parse_route(obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES) -> Route:
+    """Parse a route of kind `ref`. Raises ValueError or KeyError if it is malformed."""
     meta = ObjectMeta.parse(obj)
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
-    return HttpRoute(
+    annotations = parse_annotations(meta.annotations, COMMON_NAMES | {"gateway-hostname-source"})
+    if len(annotations.hostnames) > MAX_HOSTNAMES:
+        message = f"The hostname annotation must have at most {MAX_HOSTNAMES} names. Records are left unchanged."
+        annotations = replace(annotations, hostnames=annotations.hostnames[:MAX_HOSTNAMES], blockers=(message,))
+    return Route(
+        ref,
         meta,
-        tuple(spec.get("hostnames") or ()),
+        annotations,
+        annotations.select_hostnames(spec.get("hostnames") or ([] if annotations.hostname_source else [""])),
         tuple(_parse_parent_ref(each, meta.namespace) for each in spec.get("parentRefs") or ()),
         tuple(found for each in status.get("parents") or () for found in _parse_parent_statuses(each, meta.namespace)),
     )
@@ -201,7 +231,7 @@ class RouteEvaluation:
 ACCEPTED: Final = RouteEvaluation(RouteAcceptance.ACCEPTED)
 
 
-def evaluate_route(route: HttpRoute, now: datetime, grace_s: float = ACCEPTANCE_GRACE_S) -> RouteEvaluation:
+def evaluate_route(route: Route, now: datetime, grace_s: float = ACCEPTANCE_GRACE_S) -> RouteEvaluation:
     """Evaluate a route, which is accepted only if all its parents accept it."""
     evaluations = [_evaluate_parent(route, parent, now, grace_s) for parent in route.parents]
     rejected = [each for each in evaluations if each.acceptance is RouteAcceptance.REJECTED]
@@ -214,10 +244,12 @@ def evaluate_route(route: HttpRoute, now: datetime, grace_s: float = ACCEPTANCE_
     return ACCEPTED
 
 
-def _evaluate_parent(route: HttpRoute, parent: ParentRef, now: datetime, grace_s: float) -> RouteEvaluation:
+def _evaluate_parent(route: Route, parent: ParentRef, now: datetime, grace_s: float) -> RouteEvaluation:
     statuses = [each for each in route.parent_statuses if each.ref == parent]
-    current = [each for each in statuses if (each.observed_generation or 0) >= route.meta.generation]
-    label = f"HTTPRoute {route.meta.key} on {parent.kind} {parent.key}"
+    current = [
+        each for each in statuses if (each.observed_generation or route.meta.generation) >= route.meta.generation
+    ]
+    label = f"{route.ref.kind} {route.meta.key} on {parent.kind} {parent.key}"
     if any(each.status == "True" for each in current):
         return ACCEPTED
     rejections = [each for each in current if each.status == "False"]
@@ -241,44 +273,32 @@ def _remaining_grace_s(rejection: RouteParentStatus, now: datetime, grace_s: flo
     return grace_s - (now - since).total_seconds()
 
 
-GATEWAY_MANAGER: Final = "dns-api-gateway"
-GATEWAY_NAMESPACE_LABEL: Final = f"gateway.{ENDPOINT_GROUP}/gateway-namespace"
-GATEWAY_ANNOTATION: Final = f"gateway.{ENDPOINT_GROUP}/gateway"
-"""The Gateway's full namespace/name, which may be too long for a label value."""
-GATEWAY_NAME_LABEL: Final = f"gateway.{ENDPOINT_GROUP}/gateway-name"
-
 NamespaceLabels = Mapping[str, Mapping[str, str]]
-
-
-@dataclass(frozen=True, slots=True)
-class GatewayPlan:
-    """A Gateway's desired endpoint. `requeue_after_s` is the time until the next grace period expires."""
-
-    endpoint: DesiredEndpoint
-    requeue_after_s: float | None
 
 
 def plan_endpoint(
     gateway: Gateway,
-    routes: Iterable[HttpRoute],
+    routes: Iterable[Route],
     labels: NamespaceLabels,
-    published: frozenset[str],
+    published: Published,
     now: datetime,
     grace_s: float = ACCEPTANCE_GRACE_S,
     *,
     routes_incomplete: bool = False,
-    moving: frozenset[str] = frozenset(),
-) -> GatewayPlan:
+) -> DesiredEndpoint:
     """Compute the desired EndpointRecordSet of a Gateway.
 
     `published` holds the current hostnames. Those of routes with unknown acceptance are kept, and all are kept if
-    some routes could not be decoded (`routes_incomplete`). `labels` maps namespaces to their labels.
-    Hostnames that are `moving` to another Gateway are kept too.
+    some routes could not be read (`routes_incomplete`). `labels` maps namespaces to their labels.
     """
-    accepted: set[str] = set(published) if routes_incomplete else set(moving)
+    accepted: dict[str, list[EndpointOptions]] = {}
+    if routes_incomplete:
+        accepted = {name: [each.options] for name, each in published.items()}
+    frozen: set[str] = set()
+    warnings: list[SourceWarning] = []
     skipped, disallowed = _SkippedHostnames(), _SkippedHostnames()
     delays_s = []
-    for route in sorted((each for each in routes if not each.meta.deleting), key=lambda each: each.meta.key):
+    for route in sorted((each for each in routes if each.active), key=lambda each: each.meta.key):
         evaluation = evaluate_route(route, now, grace_s)
         if evaluation.requeue_after_s is not None:
             delays_s.append(evaluation.requeue_after_s)
@@ -287,30 +307,24 @@ def plan_endpoint(
         # entries.
         bucket = skipped if is_route_allowed(gateway, route, labels.get(route.meta.namespace)) else disallowed
         bucket.add(route, _skip_unmatched(gateway, route, matched))
-        if evaluation.acceptance is RouteAcceptance.ACCEPTED:
-            accepted |= matched
-            continue
-        if evaluation.acceptance is RouteAcceptance.UNKNOWN:
-            accepted |= matched & published
-        skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
-    hostnames = partition_hostnames(accepted, skipped.select(accepted, MAX_SKIPPED_HOSTNAMES), published)
-    others = {
-        each.hostname: each for each in disallowed.select(accepted, MAX_SKIPPED_HOSTNAMES - len(hostnames.skipped))
-    }
-    hostnames = replace(hostnames, skipped=(*hostnames.skipped, *_without(others, hostnames.skipped)))
-    live = not gateway.meta.deleting
-    retirement = gateway.meta.annotations.get(RETIREMENT_ANNOTATION)
-    endpoint = DesiredEndpoint(
-        key=endpoint_key(gateway.meta.key),
-        labels=owner_labels(gateway.meta.key),
-        hostnames=hostnames if live else Hostnames(()),
-        targets=gateway.addresses if live else Targets(),
-        annotations={
-            GATEWAY_ANNOTATION: str(gateway.meta.key),
-            **({RETIREMENT_ANNOTATION: retirement} if retirement is not None else {}),
-        },
-    )
-    return GatewayPlan(endpoint, min(delays_s) if delays_s and live else None)
+        warnings += route.annotations.warnings(ObjectReference.from_meta(route.ref, route.meta))
+        if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
+            skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
+            matched = matched & published.keys() if evaluation.acceptance is RouteAcceptance.UNKNOWN else set()
+        if route.annotations.blockers:
+            skipped.add(route, route.annotations.skip(matched))
+            frozen |= matched & published.keys()
+        else:
+            for name in matched:
+                accepted.setdefault(name, []).append(route.annotations.options)
+    # A blocked route must not stop another route's hostname from following the Gateway.
+    hostnames = dict.fromkeys(frozen, KEEP)
+    for name, options in accepted.items():
+        retained = [published[name].options] if name in frozen else []
+        hostnames[name] = DesiredHostname(gateway.addresses, merge_options(options + retained))
+    reported = skipped.select(hostnames) + disallowed.select(hostnames)
+    desired = DesiredEndpoint(hostnames, reported, warnings, min(delays_s, default=None))
+    return gateway.annotations.apply(desired, published)
 
 
 class _SkippedHostnames:
@@ -319,42 +333,38 @@ class _SkippedHostnames:
     def __init__(self) -> None:
         self._by_namespace: dict[str, dict[str, SkippedHostname]] = {}
 
-    def add(self, route: HttpRoute, found: Iterable[SkippedHostname]) -> None:
+    def add(self, route: Route, found: Iterable[SkippedHostname]) -> None:
         self._by_namespace.setdefault(route.meta.namespace, {}).update((each.hostname, each) for each in found)
 
-    def select(self, accepted: Container[str], limit: int) -> list[SkippedHostname]:
-        """Return up to `limit` entries for hostnames that are not in `accepted`."""
+    def select(self, accepted: Container[str]) -> list[SkippedHostname]:
+        """Return a fair selection of the entries for hostnames that are not in `accepted`."""
         by_namespace = {
             namespace: [each for each in found.values() if each.hostname not in accepted]
             for namespace, found in self._by_namespace.items()
         }
-        return round_robin(by_namespace, max(limit, 0))
+        return round_robin(by_namespace, MAX_SKIPPED_HOSTNAMES)
 
 
-def _without(found: Mapping[str, SkippedHostname], known: Iterable[SkippedHostname]) -> Iterator[SkippedHostname]:
-    names = {each.hostname for each in known}
-    yield from (found[name] for name in sorted(found.keys() - names))
-
-
-def is_route_allowed(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
+def is_route_allowed(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
     """Return whether any referenced listener allows the route, regardless of hostnames."""
     return any(True for _ in _attached_listeners(gateway, route, labels))
 
 
-def could_attach(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
+def could_attach(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
     """Return whether any listener would allow the route if it referenced the Gateway."""
     return any(_allows_route(listener, gateway, route, labels) for listener in gateway.listeners)
 
 
-def route_hostnames(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> set[str]:
+def route_hostnames(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> set[str]:
     """Return the route's hostnames that match the Gateway's listeners, regardless of acceptance."""
     found: set[str] = set()
     for listener in _attached_listeners(gateway, route, labels):
-        found |= intersect_hostnames(route.hostnames, listener.hostname)
+        for hostname in route.hostnames:
+            found |= intersect_hostnames([hostname] if hostname else [], listener.hostname)
     return found
 
 
-def _attached_listeners(gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> Iterator[Listener]:
+def _attached_listeners(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> Iterator[Listener]:
     for parent in route.parents:
         if not parent.is_gateway or parent.key != gateway.meta.key:
             continue
@@ -363,44 +373,14 @@ def _attached_listeners(gateway: Gateway, route: HttpRoute, labels: Mapping[str,
                 yield listener
 
 
-def endpoint_key(gateway: ObjectKey) -> ObjectKey:
-    """Return the key of a Gateway's EndpointRecordSet."""
-    return ObjectKey(gateway.namespace, hashed_name(f"{gateway.namespace}-{gateway.name}", tuple(gateway)))
-
-
-def owner_labels(gateway: ObjectKey) -> dict[str, str]:
-    """Return the labels that identify the owning Gateway. Long names are truncated and hashed."""
-    return {
-        MANAGED_BY_LABEL: GATEWAY_MANAGER,
-        GATEWAY_NAMESPACE_LABEL: gateway.namespace,
-        GATEWAY_NAME_LABEL: _label_value(gateway.name),
-    }
-
-
-def owning_gateway(meta: ObjectMeta) -> ObjectKey | None:
-    """Return the key of the Gateway that an EndpointRecordSet was generated for, if any."""
-    namespace, _, name = meta.annotations.get(GATEWAY_ANNOTATION, "").partition("/")
-    key = ObjectKey(namespace, name)
-    return key if name and is_owned_by(meta.labels, key) else None
-
-
-def is_owned_by(labels: Mapping[str, str], gateway: ObjectKey) -> bool:
-    """Return whether the labels identify `gateway` as the owner."""
-    return all(labels.get(name) == value for name, value in owner_labels(gateway).items())
-
-
-def _label_value(name: str) -> str:
-    return name if len(name) <= 63 else hashed_name(name, (name,))
-
-
 def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
     if parent.section and parent.section != listener.name:
         return False
     return parent.port is None or parent.port == listener.port
 
 
-def _allows_route(listener: Listener, gateway: Gateway, route: HttpRoute, labels: Mapping[str, str] | None) -> bool:
-    if listener.protocol not in HTTP_PROTOCOLS or (listener.kinds and "HTTPRoute" not in listener.kinds):
+def _allows_route(listener: Listener, gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
+    if listener.protocol not in PROTOCOLS[route.ref] or (listener.kinds and route.ref.kind not in listener.kinds):
         return False
     match listener.namespaces:
         case "All":
@@ -414,16 +394,16 @@ def _allows_route(listener: Listener, gateway: Gateway, route: HttpRoute, labels
 
 
 def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostname:
-    return SkippedHostname(hostname=hostname, reason=EndpointReason.ROUTE_NOT_ACCEPTED, message=evaluation.message)
-
-
-def _skip_unmatched(gateway: Gateway, route: HttpRoute, matched: set[str]) -> list[SkippedHostname]:
-    """Return an entry for each route hostname that matches no attached listener."""
-    message = (
-        f"No listener of Gateway {gateway.meta.key} both allows HTTPRoute {route.meta.key} and matches the hostname."
+    return SkippedHostname(
+        hostname=hostname[:253], reason=EndpointReason.ROUTE_NOT_ACCEPTED, message=evaluation.message
     )
+
+
+def _skip_unmatched(gateway: Gateway, route: Route, matched: set[str]) -> list[SkippedHostname]:
+    """Return an entry for each route hostname that matches no attached listener."""
+    message = f"No listener of Gateway {gateway.meta.key} both allows {route.ref.kind} {route.meta.key} and matches the hostname."
     return [
-        SkippedHostname(hostname=each, reason=EndpointReason.NO_MATCHING_LISTENER, message=message)
+        SkippedHostname(hostname=each[:253], reason=EndpointReason.NO_MATCHING_LISTENER, message=message)
         for each in route.hostnames
-        if each and not any(intersect_hostnames([each], found) for found in matched)
+        if each and each not in matched and not any(intersect_hostnames([each], found) for found in matched)
     ]

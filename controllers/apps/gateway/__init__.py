@@ -1,1 +1,0 @@
-"""The Gateway source, which generates EndpointRecordSets from Gateways and their accepted HTTPRoutes."""

@@ -1,1 +1,0 @@
-"""The Service source, which generates EndpointRecordSets from annotated LoadBalancer Services."""

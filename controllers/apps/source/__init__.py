@@ -1,0 +1,1 @@
+"""Sources, which generate EndpointRecordSets from Services, Ingresses, Gateways and DNSEndpoints."""

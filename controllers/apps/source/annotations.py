@@ -1,0 +1,168 @@
+"""Parsing of the annotations that configure a source object, including those of external-dns."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Container, Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from controllers.api.endpoint import ENDPOINT_GROUP, NO_OPTIONS, EndpointOptions, EndpointReason
+from controllers.apps.shared.hostnames import SkippedHostname, split_list
+from controllers.apps.source.plan import (
+    KEEP,
+    MAX_QUOTED_CHARS,
+    DesiredEndpoint,
+    Published,
+    SourceWarning,
+)
+from kube.objects import ObjectReference
+from zonemodel.records import MAX_TTL_S
+
+HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostnames"
+PREFIXES: Final = ("external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/")
+CONTROLLER_NAME: Final = "dns-controller"
+OPTION_NAMES: Final = frozenset({"alias", "aws-evaluate-target-health", "evaluate-target-health", "cloudflare-proxied"})
+COMMON_NAMES: Final = OPTION_NAMES | {"hostname", "ttl", "controller"}
+_HARMLESS_NAMES: Final = frozenset({"ttl", "record-type", "cloudflare-record-comment", "cloudflare-tags", "azure-tags"})
+"""Ignoring one of these cannot change where traffic goes."""
+_ANNOTATION_ONLY: Final = "annotation-only"
+_DEFINED_ONLY: Final = "defined-hosts-only"
+_UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
+_DURATION: Final = r"([0-9]{1,12}(?:\.[0-9]*)?|\.[0-9]+)(ms|s|m|h)"
+
+
+@dataclass(frozen=True, slots=True)
+class Annotations:
+    """An object's DNS settings. Each of the `blockers` is a reason to leave its records unchanged."""
+
+    hostnames: tuple[str, ...] = ()
+    internal_hostnames: tuple[str, ...] = ()
+    targets: tuple[str, ...] = ()
+    hostname_source: str = ""
+    controller: str = CONTROLLER_NAME
+    options: EndpointOptions = NO_OPTIONS
+    ignored: tuple[str, ...] = ()
+    blockers: tuple[str, ...] = ()
+
+    @property
+    def excluded(self) -> bool:
+        """Whether the object belongs to another DNS controller."""
+        return self.controller != CONTROLLER_NAME
+
+    def select_hostnames(self, defined: Iterable[str]) -> tuple[str, ...]:
+        """Combine the hostnames in an object's spec with the annotated ones."""
+        return (
+            *(defined if self.hostname_source != _ANNOTATION_ONLY else ()),
+            *(self.hostnames if self.hostname_source != _DEFINED_ONLY else ()),
+        )
+
+    def warnings(self, regarding: ObjectReference | None = None) -> list[SourceWarning]:
+        messages = (*self.blockers, *self.ignored)
+        return [SourceWarning("EndpointAnnotationUnsupported", each, regarding) for each in messages]
+
+    def skip(self, hostnames: Iterable[str]) -> list[SkippedHostname]:
+        """Return the status entries for the hostnames of a blocked object."""
+        reason: Final = EndpointReason.UNSUPPORTED_ANNOTATION
+        return [SkippedHostname(hostname=each[:253], reason=reason, message=self.blockers[0]) for each in hostnames]
+
+    def apply(self, desired: DesiredEndpoint, published: Published) -> DesiredEndpoint:
+        """Add the warnings to an endpoint, and empty or freeze it if the annotations require that."""
+        if self.excluded:
+            return DesiredEndpoint()
+        if self.blockers:
+            skipped = self.skip(desired.hostnames.keys() - published.keys())
+            desired = DesiredEndpoint(dict.fromkeys(published, KEEP), skipped)
+        return replace(desired, warnings=[*self.warnings(), *desired.warnings])
+
+
+def normalize_hostname(text: str) -> str:
+    return text.lower().removesuffix(".") or text
+
+
+def _parse_names(text: str) -> tuple[str, ...]:
+    return tuple(sorted({normalize_hostname(each) for each in split_list(text)}))
+
+
+def _parse_ttl(text: str) -> int:
+    duration = f"{text}s" if text.isdecimal() else text
+    parts = re.findall(_DURATION, duration) if re.fullmatch(f"(?:{_DURATION})+", duration) else ()
+    ttl_s = int(sum(float(number) * _UNITS_S[unit] for number, unit in parts))
+    if not 1 <= ttl_s <= MAX_TTL_S:
+        raise ValueError(f"must be 1 to {MAX_TTL_S} seconds, written like 60 or 1m")
+    return ttl_s
+
+
+def _parse_bool(text: str) -> bool:
+    if text.lower() not in {"true", "t", "1", "false", "f", "0"}:
+        raise ValueError("must be true or false")
+    return text[0] in "tT1"
+
+
+def _parse_hostname_source(text: str) -> str:
+    if text.lower() not in {_ANNOTATION_ONLY, _DEFINED_ONLY}:
+        raise ValueError(f"must be {_ANNOTATION_ONLY} or {_DEFINED_ONLY}")
+    return text.lower()
+
+
+_FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
+    "hostname": ("hostnames", _parse_names),
+    "internal-hostname": ("internal_hostnames", _parse_names),
+    "target": ("targets", _parse_names),
+    "controller": ("controller", str),
+    "ingress-hostname-source": ("hostname_source", _parse_hostname_source),
+    "gateway-hostname-source": ("hostname_source", _parse_hostname_source),
+    "ttl": ("ttl", _parse_ttl),
+    "alias": ("alias", _parse_bool),
+    "aws-evaluate-target-health": ("evaluate_target_health", _parse_bool),
+    "evaluate-target-health": ("evaluate_target_health", _parse_bool),
+    "cloudflare-proxied": ("proxied", _parse_bool),
+}
+
+
+def parse_annotations(annotations: Mapping[str, str], supported: Container[str]) -> Annotations:
+    """Parse an object's annotations. `supported` holds the names, without prefix, that apply to its kind."""
+    found = parse_settings(((key, text) for key, text in annotations.items() if key.startswith(PREFIXES)), supported)
+    if found.options.alias is False:  # For external-dns, only a DNSEndpoint can opt out of an alias.
+        found = replace(found, options=found.options.model_copy(update={"alias": None}))
+    if HOSTNAMES_ANNOTATION in annotations and "hostname" in supported:
+        hostnames = tuple(split_list(annotations[HOSTNAMES_ANNOTATION]))
+        found = replace(found, hostnames=hostnames, controller=CONTROLLER_NAME)
+    return found
+
+
+def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str]) -> Annotations:
+    """Parse external-dns annotations, or the equivalent DNSEndpoint properties such as `aws/weight`."""
+    values: dict[str, Any] = {}
+    ignored, blockers = [], []
+    for key, text in sorted(settings, reverse=True):
+        name = key.partition("/")[2] if key.startswith(PREFIXES) else key.replace("/", "-")
+        quoted = f"{key[:MAX_QUOTED_CHARS]}: {text[:MAX_QUOTED_CHARS]!r}"
+        if name in _FIELDS and name not in supported:
+            ignored.append(f"{quoted} has no effect on this kind of object. Move or remove it.")
+        elif error := _store(values, name, text):
+            if name in _HARMLESS_NAMES:
+                ignored.append(f"{quoted} is ignored because it {error}. Correct or remove it.")
+            else:
+                blockers.append(f"{quoted} {error}. Records are left unchanged until you correct or remove it.")
+    options = {name: values.pop(name) for name in EndpointOptions.model_fields if name in values}
+    return Annotations(**values, options=EndpointOptions(**options), ignored=tuple(ignored), blockers=tuple(blockers))
+
+
+def _store(values: dict[str, Any], name: str, text: str) -> str | None:
+    """Parse a setting into `values`, or return an error message."""
+    if name not in _FIELDS:
+        return "is not supported"
+    field, parse = _FIELDS[name]
+    try:
+        value = parse(text)
+    except ValueError as error:
+        return str(error)
+    if values.setdefault(field, value) == value:
+        return None
+    # An ambiguous value must not narrow the hostnames whose records are kept.
+    if field == "hostnames":
+        values[field] += value
+    elif field in {"controller", "hostname_source"}:
+        del values[field]
+    return "conflicts with the same setting under another prefix"

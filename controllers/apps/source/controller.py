@@ -1,0 +1,101 @@
+"""The controller that maintains one EndpointRecordSet for each object of a source."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, field
+from typing import Any, Final, Generic, Protocol, TypeVar
+
+from controllers.api.endpoint import EndpointRecordSet
+from controllers.apps.shared.context import AttachedApp, SourceContext
+from controllers.apps.source.plan import DesiredEndpoint, Published
+from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner
+from controllers.runtime.controller import Controller, Requeue, Watches, old_and_new, own_key
+from kube.errors import NotFound, ResourceNotServed
+from kube.informer import Change, Informer
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+
+WORKERS: Final = 8
+CACHE_SYNC_RETRY_S: Final = 2.0
+
+
+class SourceObject(Protocol):
+    @property
+    def meta(self) -> ObjectMeta: ...
+
+
+T = TypeVar("T", bound=SourceObject)
+MapFunc = Callable[[Change[Any]], Iterable[ObjectKey]]
+
+
+@dataclass(frozen=True, slots=True)
+class Source(Generic[T]):
+    """A mapping from the objects of one kind to endpoints.
+
+    `related` holds the other informers that `plan` reads, each with a function that finds the affected objects.
+    """
+
+    ref: ResourceRef
+    objects: Informer[T]
+    plan: Callable[[T, Published], DesiredEndpoint]
+    related: Mapping[Informer[Any], MapFunc] = field(default_factory=dict)
+
+    def attach(self, context: SourceContext, *, required: bool = False) -> AttachedApp:
+        """Build the app. Unless the kind is `required`, the manager starts even if it is not installed."""
+
+        @contextmanager
+        def lead() -> Iterator[Sequence[Controller[Any]]]:
+            with closing(SourceController(self, context)) as source:
+                yield (source.controller,)
+
+        related = tuple(each for each in self.related if each is not context.app.namespaces)
+        if required:
+            return AttachedApp(lead, (self.objects,), related)
+        return AttachedApp(lead, (), (self.objects, *related))
+
+
+def is_loading(informer: Informer[Any]) -> bool:
+    """Return whether an informer's contents are unknown. A kind that is not installed is known to be empty."""
+    return not informer.synced.is_set() and not isinstance(informer.persistent_error, NotFound | ResourceNotServed)
+
+
+class SourceController(Generic[T]):
+    """The controller of one source. A new instance is created for each leader term."""
+
+    def __init__(self, source: Source[T], context: SourceContext) -> None:
+        self._source = source
+        self._endpoints = context.endpoints
+        self._writer = EndpointWriter(context, source.ref)
+        self.controller: Controller[ObjectKey] = Controller(
+            f"endpoint-{source.ref.kind.lower()}", self.reconcile, workers=WORKERS, max_cooldown_s=1.0
+        )
+        self._watches = Watches()
+        self._watches.watch(source.objects, own_key, self.controller)
+        self._watches.watch(context.endpoints, self._map_endpoint, self.controller)
+        for informer, affected_keys in source.related.items():
+            self._watches.watch(informer, affected_keys, self.controller)
+
+    def close(self) -> None:
+        """Unsubscribe from the informers."""
+        self._watches.close()
+
+    async def reconcile(self, key: ObjectKey) -> Requeue | None:
+        """Create, update or delete an object's EndpointRecordSet."""
+        source = self._source
+        if not source.objects.synced.is_set():
+            return Requeue(CACHE_SYNC_RETRY_S)
+        obj, existing = source.objects.get(key), self._endpoints.get(endpoint_key(source.ref, key))
+        if obj is not None and not obj.meta.deleting:
+            desired = source.plan(obj, existing.spec.by_hostname if existing is not None else {})
+            return await self._writer.sync(obj.meta, desired, existing)
+        if key not in source.objects.undecodable:
+            await self._writer.delete(key, existing)
+        return None
+
+    def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
+        """Yield the owner, ignoring status-only updates."""
+        metas = [each.meta for each in old_and_new(change)]
+        states = [(each.uid, each.generation, each.labels, each.annotations, each.deleting) for each in metas]
+        if len(states) == 1 or states[0] != states[1]:
+            yield from (owner for each in metas if (owner := find_owner(self._source.ref, each)) is not None)

@@ -1,0 +1,135 @@
+"""The desired state that a source computes for an object, and target parsing."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from ipaddress import ip_address
+from typing import Any, Final, NamedTuple
+
+from controllers.api.endpoint import (
+    MAX_TARGETS,
+    NO_OPTIONS,
+    EndpointOptions,
+    EndpointRecords,
+    EndpointTarget,
+    HostnameSpec,
+    TargetType,
+)
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, partition_hostnames
+from kube.objects import ObjectReference
+from zonemodel.name import validate_domain_name
+
+MAX_QUOTED_CHARS = 80
+
+
+@dataclass(frozen=True, slots=True)
+class Targets:
+    """Sorted, unique targets, with an error message for each one that was dropped."""
+
+    valid: tuple[EndpointTarget, ...] = ()
+    errors: tuple[str, ...] = ()
+
+    @property
+    def unknown(self) -> bool:
+        """Whether targets were reported but none is valid. This must not be treated as having no targets."""
+        return bool(self.errors) and not self.valid
+
+
+def parse_targets(addresses: Iterable[str], names: Iterable[str]) -> Targets:
+    """Normalize and sort targets. Hostnames are used only if there is no valid IP address."""
+    errors: list[str] = []
+    found = {TargetType.IP_ADDRESS: list[str](), TargetType.HOSTNAME: list[str]()}
+    for address in addresses:
+        try:
+            canonical = str(ip_address(address))
+        except ValueError:
+            canonical = "%"
+        if "%" in canonical:
+            errors.append(f"{address[:MAX_QUOTED_CHARS]!r} must be an IPv4 or IPv6 address without a scope ID")
+        else:
+            found[TargetType.IP_ADDRESS].append(canonical)
+    for name in names:
+        lower = name.lower().removesuffix(".")
+        if error := validate_domain_name(lower):
+            errors.append(f"{name[:MAX_QUOTED_CHARS]!r} is not a valid hostname: it {error}")
+        else:
+            found[TargetType.HOSTNAME].append(lower)
+    kind = TargetType.IP_ADDRESS if found[TargetType.IP_ADDRESS] else TargetType.HOSTNAME
+    values = sorted(set(found[kind]))
+    errors += (
+        f"{each} was dropped because an endpoint can have at most {MAX_TARGETS} targets"
+        for each in values[MAX_TARGETS:]
+    )
+    return Targets(tuple(EndpointTarget(type=kind, value=each) for each in values[:MAX_TARGETS]), tuple(errors))
+
+
+def classify_targets(values: Iterable[str]) -> Targets:
+    """Parse targets that may be addresses or hostnames. A malformed address is not taken for a hostname."""
+    unique = set(values)
+    addresses = {each for each in unique if ":" in each or re.fullmatch("[0-9.]+", each)}
+    return parse_targets(sorted(addresses), sorted(unique - addresses))
+
+
+def merge_targets(groups: Sequence[Targets]) -> Targets:
+    if len(groups) == 1:
+        return groups[0]
+    merged = classify_targets(target.value for each in groups for target in each.valid)
+    return Targets(merged.valid, tuple(error for each in (*groups, merged) for error in each.errors))
+
+
+def load_balancer_targets(obj: Mapping[str, Any]) -> Targets:
+    """Parse `status.loadBalancer` of a Service or Ingress."""
+    points = ((obj.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    return parse_targets(
+        (each["ip"] for each in points if each.get("ip")), (each["hostname"] for each in points if each.get("hostname"))
+    )
+
+
+Published = Mapping[str, HostnameSpec]
+"""The contents of an object's current EndpointRecordSet."""
+
+
+@dataclass(frozen=True, slots=True)
+class DesiredHostname:
+    """The desired state of a hostname.
+
+    Without targets or records, it keeps its published state for `keep_s` seconds. The default is a grace period,
+    because a restarting load balancer controller may briefly clear the status.
+    """
+
+    targets: Targets = field(default_factory=Targets)
+    options: EndpointOptions = NO_OPTIONS
+    records: tuple[EndpointRecords, ...] = ()
+    keep_s: float | None = None
+
+
+KEEP: Final = DesiredHostname(keep_s=math.inf)
+
+
+class SourceWarning(NamedTuple):
+    """A Warning Event. By default, it regards the source object."""
+
+    reason: str
+    message: str
+    regarding: ObjectReference | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class DesiredEndpoint:
+    """The hostnames that an object requests, before validation. `skipped` is in order of importance."""
+
+    hostnames: Mapping[str, DesiredHostname] = field(default_factory=dict)
+    skipped: Sequence[SkippedHostname] = ()
+    warnings: Sequence[SourceWarning] = ()
+    requeue_after_s: float | None = None
+
+    def partition(self, published: Container[str]) -> Hostnames:
+        """Split the hostnames into those to publish and those to report as skipped."""
+        found = partition_hostnames(self.hostnames, published)
+        skipped: dict[str, SkippedHostname] = {}
+        for each in (*found.skipped, *self.skipped):
+            skipped.setdefault(each.hostname, each)
+        return Hostnames(found.published, tuple(skipped.values())[:MAX_SKIPPED_HOSTNAMES])

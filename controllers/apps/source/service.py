@@ -1,0 +1,247 @@
+"""The Service sources. They share a controller, so that a Service keeps its records when its type changes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from itertools import chain, islice, product
+from typing import Any, Final
+
+from controllers.api.endpoint import MAX_HOSTNAMES
+from controllers.api.group import ENDPOINT_SLICES
+from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
+from controllers.apps.source.annotations import COMMON_NAMES, Annotations, parse_annotations
+from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, is_loading
+from controllers.apps.source.plan import (
+    KEEP,
+    DesiredEndpoint,
+    DesiredHostname,
+    Published,
+    SourceWarning,
+    Targets,
+    classify_targets,
+    load_balancer_targets,
+    merge_targets,
+    parse_targets,
+)
+from controllers.runtime.controller import old_and_new
+from kube.informer import Change, Informer
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+
+SERVICES: Final = ResourceRef("", "v1", "services", "Service")
+PODS: Final = ResourceRef("", "v1", "pods", "Pod")
+NODES: Final = ResourceRef("", "v1", "nodes", "Node", namespaced=False)
+MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES
+"""Bounds the work for a headless Service with many hostnames and Pods."""
+NAMESPACE_INDEX: Final = "namespace"
+SOURCE_INDEX: Final = "source"
+SERVICE_INDEX: Final = "service"
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """The Service fields that affect DNS. `source` names the source that handles its type."""
+
+    meta: ObjectMeta
+    annotations: Annotations
+    source: str
+    addresses: Targets
+    cluster_ip: Targets
+    selector: Mapping[str, str]
+    local_traffic: bool
+    publish_not_ready: bool
+
+    @property
+    def has_hostnames(self) -> bool:
+        return bool(self.annotations.hostnames or self.annotations.internal_hostnames)
+
+    def selects(self, pod: Pod) -> bool:
+        return self.selector.items() <= pod.labels.items()
+
+
+@dataclass(frozen=True, slots=True)
+class Pod:
+    """The Pod fields that affect DNS. `health` counts how many of running, ready and not terminating hold, in order."""
+
+    namespace: str
+    labels: Mapping[str, str]
+    hostname: str
+    node: str
+    targets: tuple[str, ...]
+    health: int
+
+
+@dataclass(frozen=True, slots=True)
+class Backend:
+    """An endpoint in an EndpointSlice."""
+
+    service: ObjectKey
+    address: str
+    hostname: str
+    pod: str
+    ready: bool
+
+
+def parse_service(obj: Mapping[str, Any]) -> Service:
+    meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
+    cluster_ip = parse_targets({spec.get("clusterIP", "")} - {"", "None"}, ())
+    external_ips = spec.get("externalIPs")
+    match spec.get("type"):
+        case "LoadBalancer":
+            source, addresses = (
+                "service",
+                parse_targets(external_ips, ()) if external_ips else load_balancer_targets(obj),
+            )
+        case "ExternalName":
+            source, addresses = "externalname", classify_targets(external_ips or [spec.get("externalName", "")])
+        case "NodePort":
+            source, addresses = "nodeport", Targets()
+        case _:
+            source, addresses = "headless" if spec.get("clusterIP") == "None" else "clusterip", cluster_ip
+    return Service(
+        meta,
+        parse_annotations(meta.annotations, COMMON_NAMES | {"target", "internal-hostname"}),
+        source,
+        addresses,
+        cluster_ip,
+        selector=spec.get("selector") or {},
+        local_traffic=spec.get("externalTrafficPolicy") == "Local",
+        publish_not_ready=bool(spec.get("publishNotReadyAddresses")),
+    )
+
+
+def _parse_pod(obj: Mapping[str, Any]) -> Pod:
+    meta, spec, status = ObjectMeta.parse(obj), obj.get("spec") or {}, obj.get("status") or {}
+    ready = any((each["type"], each["status"]) == ("Ready", "True") for each in status.get("conditions") or ())
+    health = [status.get("phase") == "Running", ready, not meta.deleting, False].index(False)
+    targets = parse_annotations(meta.annotations, {"target"}).targets
+    return Pod(meta.namespace, meta.labels, spec.get("hostname", ""), spec.get("nodeName", ""), targets, health)
+
+
+def _parse_node(obj: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return the (type, address) pairs of a Node, or none if it is cordoned."""
+    if (obj.get("spec") or {}).get("unschedulable"):
+        return []
+    return [(each["type"], each["address"]) for each in (obj.get("status") or {}).get("addresses") or ()]
+
+
+def _parse_slice(obj: Mapping[str, Any]) -> list[Backend]:
+    meta = ObjectMeta.parse(obj)
+    return [
+        Backend(
+            ObjectKey(meta.namespace, meta.labels.get("kubernetes.io/service-name", "")),
+            each["addresses"][0],
+            each.get("hostname", ""),
+            pod=ref.get("name", "") if (ref := each.get("targetRef") or {}).get("kind") == "Pod" else "",
+            ready=(each.get("conditions") or {}).get("ready") is not False,
+        )
+        for each in obj.get("endpoints") or ()
+        if obj["addressType"] != "FQDN"
+    ]
+
+
+class ServicePlanner:
+    """The mapping from Services to endpoints, and the informers that it reads."""
+
+    def __init__(self, context: SourceContext) -> None:
+        client = context.app.client
+        self._enabled = context.enabled
+        self._services = Informer(client, SERVICES, parse_service)
+        self._services.add_index(SOURCE_INDEX, lambda each: [each.source] if each.has_hostnames else [])
+        self._services.add_index(NAMESPACE_INDEX, lambda each: [each.meta.namespace] if each.has_hostnames else [])
+        self._nodes = Informer(client, NODES, _parse_node)
+        self._pods = Informer(client, PODS, _parse_pod)
+        self._pods.add_index(NAMESPACE_INDEX, lambda pod: [pod.namespace])
+        self._slices = Informer(client, ENDPOINT_SLICES, _parse_slice)
+        self._slices.add_index(SERVICE_INDEX, lambda backends: [each.service for each in backends])
+        self._related: dict[str, dict[Informer[Any], MapFunc]] = {}
+        if "nodeport" in self._enabled:
+            self._related["nodeport"] = {self._nodes: self._map_node, self._pods: self._map_pod}
+        if "headless" in self._enabled:
+            self._related["headless"] = {self._slices: self._map_slice, self._pods: self._map_pod}
+        related = {informer: keys for each in self._related.values() for informer, keys in each.items()}
+        self.source = Source(SERVICES, self._services, self.plan, related)
+
+    def plan(self, service: Service, published: Published) -> DesiredEndpoint:
+        annotations = service.annotations
+        if service.has_hostnames and any(map(is_loading, self._related.get(service.source, ()))):
+            return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
+        found: dict[str, list[Targets]] = {}
+        warnings = []
+        for names, internal in ((annotations.hostnames, False), (annotations.internal_hostnames, True)):
+            by_prefix = self._find_targets(service, internal) if names else []
+            if by_prefix is None:
+                message = f"Publishing {names[0]} for this type of Service requires --{service.source}-source-enabled."
+                warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
+            for (prefix, targets), name in islice(product(by_prefix or (), names), MAX_CANDIDATES):
+                found.setdefault(prefix + name, []).append(targets)
+        hostnames = {name: DesiredHostname(merge_targets(each), annotations.options) for name, each in found.items()}
+        return annotations.apply(DesiredEndpoint(hostnames, warnings=warnings), published)
+
+    def _find_targets(self, service: Service, internal: bool) -> list[tuple[str, Targets]] | None:
+        """Return pairs of a hostname prefix and its targets, or None if the required source is disabled."""
+        if not self._enabled.isdisjoint({"service", service.source}):
+            if service.annotations.targets:
+                return [("", classify_targets(service.annotations.targets))]
+            if internal and service.source in {"service", "clusterip"}:
+                return [("", service.cluster_ip)]
+        if service.source not in self._enabled:
+            return None
+        if service.source == "headless":
+            return [(prefix, classify_targets(each)) for prefix, each in self._pod_targets(service).items()]
+        return [("", self._node_targets(service) if service.source == "nodeport" else service.addresses)]
+
+    def _pod_targets(self, service: Service) -> dict[str, list[str]]:
+        """Return a headless Service's targets by hostname prefix."""
+        found: dict[str, list[str]] = {}
+        for backend in chain.from_iterable(self._slices.by_index(SERVICE_INDEX, service.meta.key)):
+            pod = self._pods.get(ObjectKey(service.meta.namespace, backend.pod))
+            # The embedded API server has no Pods, so there the EndpointSlice is enough.
+            selected = service.selects(pod) if pod else not self._pods.synced.is_set()
+            if selected and (backend.ready or service.publish_not_ready):
+                hostname = (pod or backend).hostname
+                for prefix in ("", f"{hostname}.") if hostname else ("",):
+                    found.setdefault(prefix, []).extend(pod.targets if pod and pod.targets else [backend.address])
+        return found
+
+    def _node_targets(self, service: Service) -> Targets:
+        """Return the external addresses of the Nodes that accept the traffic, or else their internal ones."""
+        if not self._nodes.synced.is_set():
+            return Targets(errors=("This API server has no Nodes. Set the target annotation instead",))
+        nodes = {key.name: addresses for key, addresses in self._nodes.items()}
+        if service.local_traffic:
+            pods = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
+            pods = [pod for pod in pods if pod.health and pod.node in nodes and service.selects(pod)]
+            best = max((pod.health for pod in pods), default=0)
+            nodes = {pod.node: nodes[pod.node] for pod in pods if pod.health == best}
+        addresses = list(chain.from_iterable(nodes.values()))
+        preferred = "ExternalIP" if "ExternalIP" in dict(addresses) else "InternalIP"
+        return parse_targets((address for kind, address in addresses if kind == preferred), ())
+
+    def _map_node(self, change: Change[object]) -> list[ObjectKey]:
+        return self._services.keys_by_index(SOURCE_INDEX, "nodeport") if change.old != change.new else []
+
+    def _map_slice(self, change: Change[list[Backend]]) -> list[ObjectKey]:
+        return [backends[0].service for backends in old_and_new(change) if backends]
+
+    def _map_pod(self, change: Change[Pod]) -> Iterator[ObjectKey]:
+        if change.old != change.new:
+            for service in self._services.by_index(NAMESPACE_INDEX, change.key.namespace):
+                if service.source in self._related and any(map(service.selects, old_and_new(change))):
+                    yield service.meta.key
+
+
+def _attach(context: SourceContext) -> AttachedApp:
+    return ServicePlanner(context).source.attach(context, required=True)
+
+
+SERVICE_SOURCES: Final = tuple(
+    SourceRegistration(name, f"Publish {subject}.", (SERVICES, *related), _attach, enabled=name == "service")
+    for name, subject, related in (
+        ("service", "the hostnames of LoadBalancer Services", ()),
+        ("externalname", "the hostnames of ExternalName Services", ()),
+        ("clusterip", "the cluster IPs of ClusterIP Services", ()),
+        ("nodeport", "the Node addresses of NodePort Services", (NODES, PODS)),
+        ("headless", "the Pod addresses of headless Services", (ENDPOINT_SLICES, PODS)),
+    )
+)

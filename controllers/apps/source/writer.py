@@ -1,0 +1,201 @@
+"""Naming, ownership and writes of the EndpointRecordSets that sources generate."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Mapping
+from typing import Final
+
+import structlog
+
+from controllers.api.endpoint import (
+    ENDPOINT_GROUP,
+    ENDPOINT_RECORD_SETS,
+    MANAGED_BY_LABEL,
+    MAX_LABEL_CHARS,
+    NO_OPTIONS,
+    OMITTED_HOSTNAMES_ANNOTATION,
+    RETIREMENT_ANNOTATION,
+    EndpointRecordSet,
+    EndpointRecordSetSpec,
+    HostnameSpec,
+)
+from controllers.apps.endpoint.plan import hashed_name
+from controllers.apps.shared.context import SourceContext
+from controllers.apps.shared.hostnames import Hostnames, encode_skipped
+from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
+from controllers.runtime.controller import Requeue
+from controllers.runtime.recorder import EventType
+from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+
+_log = structlog.get_logger(__name__)
+
+NO_TARGETS_GRACE_S: Final = 300.0
+MAX_WARNING_EVENTS: Final = 10
+"""Maximum number of Events per object and reconcile."""
+REJECTED_RETRY_S: Final = 60.0
+"""Ownership conflicts and API rejections can clear without a watch event, so they are retried on a timer."""
+
+
+def endpoint_key(ref: ResourceRef, owner: ObjectKey) -> ObjectKey:
+    """Return the key of a source object's EndpointRecordSet."""
+    if ref.kind == "Gateway":
+        return ObjectKey(owner.namespace, hashed_name(f"{owner.namespace}-{owner.name}", tuple(owner)))
+    return ObjectKey(owner.namespace, hashed_name(owner.name, (ref.kind, *owner)))
+
+
+def find_owner(ref: ResourceRef, endpoint: ObjectMeta) -> ObjectKey | None:
+    """Return the object of kind `ref` that an EndpointRecordSet was generated for, if any."""
+    annotation = _owner_annotation(ref)
+    names = endpoint.annotations.get(annotation, "").partition("/")[2], endpoint.labels.get(f"{annotation}-name")
+    owners = (ObjectKey(endpoint.namespace, name) for name in names if name)
+    return next((each for each in owners if _is_owned(ref, each, endpoint)), None)
+
+
+def _owner_annotation(ref: ResourceRef) -> str:
+    """Return the annotation for the owner's namespace/name, which may be too long for a label value."""
+    return f"{ref.kind}.{ENDPOINT_GROUP}/{ref.kind}".lower()
+
+
+def _owner_labels(ref: ResourceRef, owner: ObjectKey) -> dict[str, str]:
+    prefix, name = _owner_annotation(ref), owner.name
+    return {
+        MANAGED_BY_LABEL: f"dns-api-{ref.kind.lower()}",
+        f"{prefix}-namespace": owner.namespace,
+        f"{prefix}-name": name if len(name) <= MAX_LABEL_CHARS else hashed_name(name, (name,)),
+    }
+
+
+def _is_owned(ref: ResourceRef, owner: ObjectKey, endpoint: ObjectMeta) -> bool:
+    return _owner_labels(ref, owner).items() <= endpoint.labels.items()
+
+
+class EndpointWriter:
+    """Writer of the EndpointRecordSets for one kind of source object."""
+
+    def __init__(self, context: SourceContext, ref: ResourceRef) -> None:
+        self._context = context.app
+        self._grace_s = context.no_targets_grace_s
+        self._ref = ref
+        self._kept_since: dict[ObjectKey, dict[str, float]] = {}
+
+    async def sync(
+        self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
+    ) -> Requeue | None:
+        """Apply the desired EndpointRecordSet, or delete it if there is nothing to publish. Raises KubeError."""
+        if existing is not None and not _is_owned(self._ref, owner.key, existing.meta):
+            if not desired.hostnames:
+                return None
+            message = f"EndpointRecordSet {existing.key} already exists and has a different owner."
+            self._warn(owner, SourceWarning("EndpointNotOwned", message))
+            return Requeue(REJECTED_RETRY_S)
+        published = existing.spec.by_hostname if existing is not None else {}
+        hostnames = desired.partition(published)
+        valid = {name: desired.hostnames[name] for name in hostnames.published}
+        errors = dict.fromkeys(error for each in valid.values() for error in each.targets.errors[:MAX_WARNING_EVENTS])
+        self._warn(owner, *desired.warnings, *(SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors))
+        specs, delay_s = self._resolve(owner.key, valid, published)
+        if not specs:
+            messages = (f"{each.hostname}: {each.message}" for each in hostnames.skipped)
+            self._warn(owner, *(SourceWarning("EndpointHostnameLeftOut", each) for each in messages))
+            await self.delete(owner.key, existing)
+        elif not await self._apply(owner, _build_spec(specs), hostnames, existing):
+            delay_s = min(delay_s, REJECTED_RETRY_S)
+        delay_s = min(delay_s, desired.requeue_after_s or math.inf)
+        return Requeue(delay_s) if delay_s < math.inf else None
+
+    def _resolve(
+        self, owner: ObjectKey, hostnames: Mapping[str, DesiredHostname], published: Published
+    ) -> tuple[list[HostnameSpec], float]:
+        """Return the hostnames to publish, and the seconds until the next grace period ends.
+
+        A hostname whose targets are all invalid keeps its published state indefinitely.
+        """
+        now, previous = self._context.clock(), self._kept_since.pop(owner, {})
+        specs, delay_s = [], math.inf
+        for name, each in hostnames.items():
+            if each.targets.valid or each.records:
+                specs.append(
+                    HostnameSpec(hostname=name, targets=each.targets.valid, options=each.options, records=each.records)
+                )
+            elif name in published:
+                remaining_s = (
+                    math.inf if each.targets.unknown else self._grace_s if each.keep_s is None else each.keep_s
+                )
+                if remaining_s < math.inf:
+                    since = self._kept_since.setdefault(owner, {})[name] = previous.get(name, now)
+                    remaining_s -= now - since
+                if remaining_s > 0:
+                    specs.append(published[name])
+                    delay_s = min(delay_s, remaining_s)
+        return specs, delay_s
+
+    async def delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
+        """Delete an object's EndpointRecordSet, unless it changed since it was read. Raises KubeError."""
+        if existing is None or existing.deleting or not _is_owned(self._ref, owner, existing.meta):
+            self._kept_since.pop(owner, None)
+            return
+        try:
+            await self._context.client.delete(
+                ENDPOINT_RECORD_SETS,
+                namespace=existing.meta.namespace,
+                name=existing.meta.name,
+                uid=existing.meta.uid,
+                resource_version=existing.meta.resource_version,
+            )
+        except NotFound:
+            return
+        _log.info("EndpointRecordSet deleted", endpoint=str(existing.key))
+
+    async def _apply(
+        self, owner: ObjectMeta, spec: EndpointRecordSetSpec, hostnames: Hostnames, existing: EndpointRecordSet | None
+    ) -> bool:
+        """Apply the EndpointRecordSet. If the API server rejects it, emit an Event and return False."""
+        annotations = {
+            _owner_annotation(self._ref): str(owner.key),
+            RETIREMENT_ANNOTATION: owner.annotations.get(RETIREMENT_ANNOTATION),
+            OMITTED_HOSTNAMES_ANNOTATION: encode_skipped(hostnames.skipped) if hostnames.skipped else None,
+        }
+        key, labels = endpoint_key(self._ref, owner.key), _owner_labels(self._ref, owner.key)
+        present = {name: value for name, value in annotations.items() if value is not None}
+        metadata = {**key._asdict(), "labels": labels, "annotations": present}
+        if existing is not None:
+            current = {name: existing.meta.annotations.get(name) for name in annotations}
+            if (existing.spec, current) == (spec, annotations):
+                return True
+            metadata["uid"] = existing.meta.uid
+        ref = ENDPOINT_RECORD_SETS
+        manifest = {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec.dump()}
+        try:
+            await self._context.client.apply(
+                ref, manifest, manager=labels[MANAGED_BY_LABEL], force=existing is not None
+            )
+        except (BadRequest, Forbidden, Invalid, NotFound, TooLarge) as error:
+            _log.warning("EndpointRecordSet rejected", endpoint=str(key), message=error.message)
+            self._warn(
+                owner, SourceWarning("EndpointRejected", f"EndpointRecordSet {key} was rejected: {error.message}")
+            )
+            return False
+        return True
+
+    def _warn(self, owner: ObjectMeta, *warnings: SourceWarning) -> None:
+        counts: Counter[ObjectReference] = Counter()
+        for each in warnings:
+            regarding = each.regarding or ObjectReference.from_meta(self._ref, owner)
+            counts[regarding] += 1
+            if counts[regarding] <= MAX_WARNING_EVENTS:
+                self._context.recorder.event(regarding, EventType.WARNING, each.reason, each.message)
+
+
+def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
+    """Build a spec with the most common targets, and overrides for the hostnames that need more."""
+    targets = Counter(each.targets or () for each in hostnames).most_common(1)[0][0]
+    overrides = tuple(
+        each.model_copy(update={"targets": None}) if each.targets == targets else each
+        for each in hostnames
+        if (each.targets, each.options, each.records) != (targets, NO_OPTIONS, ())
+    )
+    names = tuple(each.hostname for each in hostnames)
+    return EndpointRecordSetSpec(hostnames=names, targets=targets, overrides=overrides or None)

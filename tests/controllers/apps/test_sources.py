@@ -1,0 +1,280 @@
+"""Tests for the source mappings, external-dns annotations and shared hostnames."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+from unittest.mock import MagicMock
+
+import pytest
+
+from controllers.api.endpoint import ENDPOINT_RECORD_SETS, EndpointOptions, HostnameSpec
+from controllers.api.group import RECORD_SETS
+from controllers.apps.registry import AppsConfig
+from controllers.apps.source.annotations import COMMON_NAMES, PREFIXES, parse_annotations
+from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS, parse_dns_endpoint, plan_dns_endpoint
+from controllers.apps.source.gateway_plan import (
+    GATEWAYS,
+    GRPC_ROUTES,
+    TLS_ROUTES,
+    parse_gateway,
+    parse_route,
+    plan_endpoint,
+)
+from controllers.apps.source.ingress import INGRESSES, parse_ingress, plan_ingress
+from controllers.apps.source.plan import KEEP, DesiredEndpoint
+from controllers.apps.source.service import SERVICE_SOURCES, SERVICES, ServicePlanner, parse_service
+from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
+from controllers.runtime.recorder import EVENTS
+from kube.errors import Invalid
+from kube.objects import ResourceRef
+from kube.timestamp import utc_now
+from standalone.up.install import CRDS, install
+from tests.cluster.api import allow_manager
+from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
+from tests.controllers.apps.gateway_api import definition
+
+NEW, OLD = PREFIXES
+BALANCED = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
+PARENTS = {"parentRefs": [{"name": "x"}]}
+ACCEPTED = {"parents": [{"parentRef": {"name": "x"}, "conditions": [{"type": "Accepted", "status": "True"}]}]}
+
+
+def annotated(prefix: str = NEW, **values: str) -> dict[str, str]:
+    return {prefix + name.replace("_", "-"): value for name, value in values.items()}
+
+
+def manifest(spec: object, status: object = None, name: str = "x", **annotations: str) -> dict[str, Any]:
+    metadata = {"namespace": NAMESPACE, "name": name, "generation": 3, "resourceVersion": "1"}
+    metadata |= {"annotations": annotated(**annotations), "labels": {"kubernetes.io/service-name": "x"}}
+    return {"metadata": metadata, "spec": spec, "status": status}
+
+
+def targets(desired: DesiredEndpoint) -> dict[str, str]:
+    return {name: ",".join(each.value for each in host.targets.valid) for name, host in desired.hostnames.items()}
+
+
+@pytest.mark.parametrize("prefix", PREFIXES)
+@pytest.mark.parametrize(("text", "ttl"), [("60", 60), ("1m30s", 90), ("1.5h", 5400), ("0", None), ("9" * 400, None)])
+def test_ttl_annotation(prefix: str, text: str, ttl: int | None) -> None:
+    found = parse_annotations(annotated(prefix, ttl=text), COMMON_NAMES)
+    assert (found.options.ttl, bool(found.ignored), found.blockers) == (ttl, ttl is None, ())
+
+
+@pytest.mark.parametrize(
+    ("annotations", "blocks"),
+    [
+        (annotated(aws_weight="0"), True),
+        (annotated(cloudflare_proxied="yes"), True),
+        (annotated(controller="other") | annotated(OLD, controller="dns-controller"), True),
+        (annotated(cloudflare_tags="a:b"), False),
+        (annotated(internal_hostname="a.test"), False),
+    ],
+)
+def test_unsupported_annotation_warns(annotations: dict[str, str], blocks: bool) -> None:
+    found = parse_annotations(annotations, COMMON_NAMES)
+    assert (len(found.warnings()), bool(found.blockers), found.excluded) == (1, blocks, False)
+
+
+@pytest.mark.parametrize(
+    ("classes", "annotations", "expected"),
+    [
+        ([], {}, {"rule", "tls", "extra"}),
+        (["edge"], {"ingress_hostname_source": "Annotation-Only"}, {"extra"}),
+        ([], {"ingress_hostname_source": "defined-hosts-only"}, {"rule", "tls"}),
+        (["other"], {}, set()),
+        ([], {"controller": "none"}, set()),
+    ],
+)
+def test_ingress_hostnames(classes: list[str], annotations: dict[str, str], expected: set[str]) -> None:
+    spec = {"ingressClassName": "edge", "rules": [{"host": "rule"}, {}], "tls": [{"hosts": ["tls"]}]}
+    ingress = parse_ingress(manifest(spec, BALANCED, hostname="Extra.", **annotations))
+    assert targets(plan_ingress(classes, ingress, {})) == dict.fromkeys(expected, "192.0.2.1")
+
+
+async def list_cluster(ref: ResourceRef, **_: object) -> AsyncIterator[MagicMock]:
+    """List three Nodes with one Pod each. Pod 2 is not ready, and Pod 3 has a target and a cordoned Node."""
+    items = []
+    for name in "123":
+        addresses = [
+            {"type": "InternalIP", "address": f"10.0.0.{name}"},
+            {"type": "ExternalIP", "address": f"192.0.2.{name}"},
+        ]
+        status = {"phase": "Running", "conditions": [{"type": "Ready", "status": str(name != "2")}]}
+        backend = {
+            "addresses": [f"10.1.0.{name}"],
+            "targetRef": {"kind": "Pod", "name": name},
+            "conditions": {"ready": name != "2"},
+        }
+        by_kind = {
+            "Node": manifest({"unschedulable": name == "3"}, {"addresses": addresses}, name),
+            "Pod": manifest(
+                {"nodeName": name, "hostname": f"p{name}"}, status, name, target="10.9.0.3" if name == "3" else ""
+            ),
+            "EndpointSlice": manifest(None, name=name) | {"addressType": "IPv4", "endpoints": [backend]},
+        }
+        items.append(by_kind[ref.kind])
+    yield MagicMock(items=items, resource_version="1")
+
+
+@pytest.mark.parametrize(
+    ("spec", "annotations", "expected", "by_default"),
+    [
+        (
+            {"type": "LoadBalancer", "clusterIP": "10.2.0.1"},
+            {"internal_hostname": "i"},
+            {"a": "192.0.2.1", "i": "10.2.0.1"},
+            True,
+        ),
+        ({"type": "LoadBalancer", "externalIPs": ["192.0.2.9"]}, {}, {"a": "192.0.2.9"}, True),
+        ({"type": "NodePort"}, {"target": "LB.test."}, {"a": "lb.test"}, True),
+        ({"type": "ExternalName", "externalName": "db.test"}, {}, {"a": "db.test"}, False),
+        ({"clusterIP": "10.2.0.1"}, {}, {"a": "10.2.0.1"}, False),
+        ({"type": "NodePort"}, {}, {"a": "192.0.2.1,192.0.2.2"}, False),
+        ({"type": "NodePort", "externalTrafficPolicy": "Local"}, {}, {"a": "192.0.2.1"}, False),
+        ({"clusterIP": "None"}, {}, {"a": "10.1.0.1,10.9.0.3", "p1.a": "10.1.0.1", "p3.a": "10.9.0.3"}, False),
+    ],
+)
+async def test_service_targets(
+    spec: object, annotations: dict[str, str], expected: dict[str, str], by_default: bool
+) -> None:
+    service = parse_service(manifest(spec, BALANCED, hostname="a", **annotations))
+    default = ServicePlanner(MagicMock(enabled={"service"})).plan(service, {})
+    assert (targets(default), len(default.warnings)) == ((expected, 0) if by_default else ({}, 1))
+    context = MagicMock(enabled={each.name for each in SERVICE_SOURCES})
+    context.app.client.list_pages = list_cluster
+    source = ServicePlanner(context).source
+    assert "a" in source.plan(service, {"a": HostnameSpec(hostname="a")}).hostnames, "unsynced caches must not delete"
+    for informer in source.related:
+        await informer._relist()
+    assert targets(source.plan(service, {})) == expected
+
+
+def test_route_annotations_cannot_redirect_freeze_or_expose_another_route() -> None:
+    listener = {"name": "web", "port": 80, "protocol": "HTTP", "hostname": "*.test"}
+    gateway = manifest({"listeners": [listener]}, {"addresses": [{"value": "10.0.0.7"}]}, target="tunnel.example")
+    shared = {**PARENTS, "hostnames": ["a.test"]}
+    routes = [
+        manifest(shared, ACCEPTED, cloudflare_proxied="true", hostname="b.test,outside.example"),
+        manifest(shared, ACCEPTED, cloudflare_proxied="false", target="192.0.2.66"),
+        manifest(shared, ACCEPTED, aws_weight="0", hostname="old.test,new.test"),
+        manifest(PARENTS, ACCEPTED, controller="none"),
+        manifest(PARENTS, ACCEPTED, hostname="c.test", gateway_hostname_source="defined-hosts-only"),
+    ]
+    published = {name: HostnameSpec(hostname=name) for name in ("a.test", "old.test")}
+    desired = plan_endpoint(parse_gateway(gateway), map(parse_route, routes), {}, published, utc_now())
+    assert targets(desired) == {"a.test": "tunnel.example", "b.test": "tunnel.example", "old.test": ""}
+    assert desired.hostnames["a.test"].options == EndpointOptions(ttl=300, proxied=True)
+    assert desired.hostnames["old.test"] == KEEP
+    assert [each.regarding and each.regarding.kind for each in desired.warnings] == ["HTTPRoute"] * 2
+
+
+def entry(name: str, kind: str, *values: str, **more: object) -> dict[str, Any]:
+    return {"dnsName": f"{name}.test", "recordType": kind, "targets": values, **more}
+
+
+@pytest.mark.parametrize(
+    "bad",
+    [
+        entry("bad", "A", "lb.test"),
+        entry("bad", "MX", "mail.test"),
+        entry("bad", "SOA", "x"),
+        entry("bad", "A", "192.0.2.2", setIdentifier="blue"),
+        entry("bad", "A", "192.0.2.2", providerSpecific=[{"name": "aws/weight", "value": "0"}]),
+    ],
+)
+def test_unusable_dns_endpoint_entry_freezes_only_its_name(bad: object) -> None:
+    desired = plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": [bad, entry("a", "A", "192.0.2.1")]})), {})
+    assert targets(desired) == {"a.test": "192.0.2.1", "bad.test": ""}
+    assert desired.hostnames["bad.test"] == KEEP or desired.hostnames["bad.test"].targets.unknown
+
+
+async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
+    old_tls_routes = replace(TLS_ROUTES, version="v1alpha2")
+    async with Harness(tmp_path, AppsConfig()) as harness:
+        await harness.stop_manager()
+        for ref in (INGRESSES, GRPC_ROUTES, old_tls_routes, DNS_ENDPOINTS):
+            allow_manager(harness.api, ref, "list", "watch")
+            if ref != INGRESSES:
+                await harness.client.apply(CRDS, definition(ref), manager="test")
+        await install(harness.client)  # Waits for the CRDs.
+        harness._apps = AppsConfig(sources=frozenset({"ingress", "grpcroute", "tlsroute", "dnsendpoint"}))
+        await harness.start_manager()
+        await harness.zone("zone", "example.test")
+        await harness.create(INGRESSES, "x", {"rules": [{"host": "a.example.test"}]})
+        await harness.status(INGRESSES, "x", BALANCED)
+        listeners = [{"name": each.lower(), "port": 443, "protocol": each} for each in ("HTTPS", "TLS")]
+        await harness.create(GATEWAYS, "x", {"listeners": listeners}, annotations=annotated(target="192.0.2.2"))
+        for ref, name in ((GRPC_ROUTES, "a"), (old_tls_routes, "tls")):
+            await harness.create(ref, "x", {**PARENTS, "hostnames": [f"{name}.example.test"]})
+            await harness.status(ref, "x", ACCEPTED)
+        entries = [
+            entry("_dmarc.example", "TXT", "v=DMARC1; p=none", '"quoted"'),
+            entry("a.example", "A", "192.0.2.3", recordTTL=30),
+            entry("a.example", "MX", "10 mail.test"),
+        ]
+        await harness.create(DNS_ENDPOINTS, "x", {"endpoints": entries})
+        tls = ("tls", "A", "192.0.2.2")
+        await harness.until_records(
+            tls, ("a", "A", "192.0.2.1,192.0.2.2,192.0.2.3"), ("a", "MX", ""), ("_dmarc", "TXT", "")
+        )
+        items = (await harness.client.list(RECORD_SETS)).items
+        specs = {(each["spec"]["name"], each["spec"]["type"]): each["spec"] for each in items}
+        assert specs["a", "A"]["ttl"] == 30
+        assert specs["a", "MX"]["mx"] == {"records": [{"preference": 10, "exchange": "mail.test"}]}
+        assert set(specs["_dmarc", "TXT"]["txt"]["values"]) == {"v=DMARC1; p=none", "quoted"}
+        for ref in (INGRESSES, DNS_ENDPOINTS):
+            await harness.client.delete(ref, namespace=NAMESPACE, name="x")
+        await harness.until_records(tls, ("a", "A", "192.0.2.2"))
+
+
+async def test_proxied_service_is_frozen_by_unsupported_annotation(harness: Harness) -> None:
+    await harness.zone("zone", "example.test", provider=CLOUDFLARE.provider.dump())
+    annotations = annotated(hostname="a.example.test", target="192.0.2.1", cloudflare_proxied="true")
+    await harness.create(SERVICES, "x", {"ports": [{"port": 80}]}, annotations=annotations)
+    await harness.until_records(("a", "A", "192.0.2.1"))
+    await harness.annotate(SERVICES, "x", annotated(hostname="b.example.test", target="192.0.2.2", access="private"))
+    (key,) = await harness.endpoints()
+    await harness.until_reason(key.name, "b.example.test", "False/UnsupportedAnnotation")
+    assert await harness.records() == {("a", "A", "192.0.2.1")}
+    assert (await harness.client.list(RECORD_SETS)).items[0]["spec"]["options"] == {"ttl": "Auto", "proxied": True}
+
+    async def has_event() -> bool:
+        return any(
+            each["reason"] == "EndpointAnnotationUnsupported" for each in (await harness.client.list(EVENTS)).items
+        )
+
+    await harness.until(has_event)
+    await harness.annotate(SERVICES, "x", {f"{NEW}access": None})
+    await harness.until_records(("b", "A", "192.0.2.2"))
+
+
+async def test_merging_stays_within_a_namespace(tmp_path: Path) -> None:
+    async with Harness(tmp_path, AppsConfig(record_set_namespace=NAMESPACE)) as harness:
+        await harness.namespace("team")
+        await harness.zone("zone", "example.test", allowedRecordSets=[grant("team", "a")])
+        await harness.endpoint("one", ["a.example.test"], "192.0.2.1")
+        await harness.endpoint("one", ["a.example.test"], "192.0.2.66", namespace="team")
+        await harness.endpoint("two", ["a.example.test"], "192.0.2.2")
+        await harness.until_records(("a", "A", "192.0.2.1,192.0.2.2"), ("a", "A", "192.0.2.66"))
+
+
+async def test_first_hostname_target_wins_until_it_is_removed(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["a.example.test"], "one.test")
+    await harness.until_records(("a", "CNAME", "one.test"))
+    await harness.endpoint("two", ["a.example.test"], "another.test")
+    await harness.until_reason("two", "a.example.test", "False/TargetConflict")
+    assert await harness.records() == {("a", "CNAME", "one.test")}
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.until_records(("a", "CNAME", "another.test"))
+
+
+async def test_admission_rejects_invalid_overrides(harness: Harness) -> None:
+    for override, field in (({"hostname": "b.test"}, r"\[0\].hostname"), ({"hostname": "a.test"}, "spec.targets")):
+        with pytest.raises(Invalid, match=field):
+            await harness.create(
+                ENDPOINT_RECORD_SETS, "x", {"hostnames": ["a.test"], "targets": [], "overrides": [override]}
+            )
