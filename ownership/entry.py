@@ -15,13 +15,15 @@ from typing import Final
 
 from ownership.errors import FormatError
 from ownership.member import Https, Member, MemberType, Srv
-from ownership.naming import MARKER_LABEL, OwnerID, marker_name, parse_marker_name, parse_owner_id, quote
+from ownership.naming import MARKER_LABEL, Layout, OwnerID, marker_name, parse_marker_name, parse_owner_id, quote
 from zonemodel.name import Fqdn
 
 _HERITAGE: Final = "heritage=dnsweaver"
 _VERSION: Final = "2"
 _BASE64URL: Final = re.compile(r"[A-Za-z0-9_-]*\Z")
 _UINT16: Final = re.compile(r"[0-9]{1,5}\Z")
+_STANDARD_TYPES: Final = frozenset({"A", "AAAA", "CNAME", "TXT", "SRV", "HTTPS"})
+_STANDARD_NAME: Final = re.compile(r"[a-z0-9_*.-]{1,253}\Z")
 
 _RESERVED: Final = frozenset(
     {
@@ -180,7 +182,24 @@ class Entry:
 
     name: str
     value: str
-    marker: Marker = field(compare=False, repr=False)
+    parsed: Marker | AmbiguousMarker = field(compare=False, repr=False)
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether the entry identifies a record. dnsweaver also stores unversioned markers, which claim only a name."""
+        return isinstance(self.parsed, Marker)
+
+    @property
+    def marker(self) -> Marker:
+        """The marker of an exact entry."""
+        assert isinstance(self.parsed, Marker)
+        return self.parsed
+
+    @property
+    def layout(self) -> Layout:
+        """The snapshot that the entry belongs in."""
+        readable = _STANDARD_NAME.match(self.name) and (not self.is_exact or self.type in _STANDARD_TYPES)
+        return Layout.STANDARD if readable else Layout.EXTENDED
 
     @property
     def fqdn(self) -> Fqdn:
@@ -189,7 +208,7 @@ class Entry:
 
     @property
     def owner(self) -> OwnerID:
-        return self.marker.owner
+        return self.parsed.owner
 
     @property
     def type(self) -> MemberType:
@@ -197,14 +216,14 @@ class Entry:
 
 
 def parse_entry(name: str, value: str) -> Entry:
-    """Parse an entry. Raises FormatError if the name is not canonical or the marker identifies no record."""
+    """Parse an entry. Raises FormatError if the name is not canonical or a versioned marker is malformed."""
     if len(name) > MAX_NAME_CHARS:
         raise FormatError(f"name has {len(name)} characters; the maximum is {MAX_NAME_CHARS}")
     parse_marker_name(name)
     marker = parse_marker(value)
     if marker is None:
         raise FormatError(f"{quote(name)}: value must be an ownership marker, got {quote(value)}")
-    if not isinstance(marker, Marker):
+    if not isinstance(marker, Marker) and ",record-version=" in value:
         raise FormatError(f"{quote(name)}: marker does not identify a record: {marker.reason}")
     return Entry(name, value, marker)
 

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from ownership.backends.protocol import Backend, LegacyDiscovery, TxtRecord, add_and_verify, delete_and_verify
-from ownership.entry import AmbiguousMarker, Entry, Marker, parse_entry, parse_marker, sorted_entries
+from ownership.entry import AmbiguousMarker, Entry, Marker, parse_entry, parse_marker
 from ownership.errors import AmbiguousError, BackendError, ConflictError, FormatError
 from ownership.naming import OwnerID, marker_name, quote
-from ownership.publish import CleanupResult, CommitResult, Publisher, remove_manifest
+from ownership.publish import CommitResult, Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
 from zonemodel.name import Fqdn, relative_to, to_wire
 
@@ -71,6 +71,12 @@ def parse_markers(records: Iterable[TxtRecord]) -> tuple[LegacyMarker, ...]:
     return tuple(found for record in sorted(set(records)) if (found := _parse_legacy_marker(record)) is not None)
 
 
+def name_markers(state: ZoneState) -> tuple[LegacyMarker, ...]:
+    """Return the snapshot entries that claim only a name, as the ambiguous markers that they were copied from."""
+    entries = (entry for each in state.snapshots.values() for entry in each.snapshot.entries if not entry.is_exact)
+    return parse_markers(TxtRecord(Fqdn(entry.name), entry.value.encode()) for entry in entries)
+
+
 async def fetch_markers(backend: Backend, names: Iterable[Fqdn]) -> tuple[LegacyMarker, ...]:
     """Read the legacy markers for the given record names. Raises BackendError."""
     records: list[TxtRecord] = []
@@ -97,13 +103,11 @@ async def migrate(
     """
     migration = plan_migration(markers, owner)
     entries = [marker.entry for marker in migration.moved if isinstance(marker.entry, Entry)]
-    commit = await Publisher(backend, owner).add(entries) if entries else CommitResult(None)
+    commit = await Publisher(backend, owner).add(entries)
     state = await read_state(backend, (owner,))
     if not state.may_delete:
         return MigrationResult(migration, commit, 0, state.deletion_blocked_reason)
-    snapshot = state.get_snapshot(owner)
-    published = frozenset(snapshot.entries) if snapshot is not None else frozenset()
-    if not published.issuperset(entries):
+    if not set(entries).issubset(state.get_entries(owner)):
         return MigrationResult(migration, commit, 0, "entries were concurrently removed from the snapshot")
     return MigrationResult(migration, commit, *await delete_markers(backend, migration.moved, progress))
 
@@ -128,8 +132,7 @@ def plan_restoration(state: ZoneState, owner: OwnerID) -> tuple[TxtRecord, ...]:
     """
     if not state.may_delete:
         raise AmbiguousError(state.deletion_blocked_reason)
-    snapshot = state.get_snapshot(owner)
-    entries = snapshot.entries if snapshot is not None else ()
+    entries = state.get_entries(owner)
     for entry in entries:
         if not fits_zone(Fqdn(entry.name), state.zone):
             raise FormatError(f"marker name {quote(entry.name)} is too long or outside zone {state.zone}")
@@ -143,36 +146,17 @@ async def restore(backend: Backend, owner: OwnerID, progress: ProgressCallback =
     """
     state = await read_state(backend, (owner,))
     records = plan_restoration(state, owner)
-    snapshot = state.get_snapshot(owner)
-    if snapshot is None:
-        return RestoreResult(())
+    entries = state.get_entries(owner)
     for done, record in enumerate(records):
         await _put_marker(backend, record)
         progress("markers written", done + 1, len(records))
     if isinstance(backend, LegacyDiscovery):
-        await backend.restore_legacy_discovery(snapshot.entries)
+        await backend.restore_legacy_discovery(entries)
     if missing := await _find_missing(backend, records):
         raise ConflictError(f"{missing[0].name}: a restored marker was deleted concurrently")
     # Publish an empty snapshot first, so that the normal, resumable cleanup deletes the old pages.
-    commit = await Publisher(backend, owner).remove(snapshot.entries)
-    return RestoreResult(sorted_entries(snapshot.entries), await _remove_empty_manifest(backend, owner, commit.cleanup))
-
-
-async def _remove_empty_manifest(backend: Backend, owner: OwnerID, cleaned: CleanupResult) -> str:
-    """Delete the manifest of an empty snapshot. Return the reason for keeping it, or "" on success."""
-    if cleaned.incomplete_reason:
-        return cleaned.incomplete_reason
-    state = await read_state(backend, (owner,))
-    snapshot = state.get_snapshot(owner)
-    if snapshot is None:
-        return ""
-    if snapshot.entries or not state.may_delete:
-        return f"owner {quote(owner)} has new entries, or ownership in {state.zone} has become ambiguous"
-    try:
-        await remove_manifest(backend, state, snapshot.sealed)
-    except BackendError as error:
-        return str(error)
-    return ""
+    commit = await Publisher(backend, owner).remove(entries)
+    return RestoreResult(entries, commit.cleanup.incomplete_reason or await remove_empty_manifests(backend, owner))
 
 
 async def _put_marker(backend: Backend, record: TxtRecord) -> None:

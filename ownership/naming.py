@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Collection
+from enum import Enum
 from typing import Final, NewType
 
 from ownership.errors import FormatError
@@ -11,8 +13,7 @@ from zonemodel.name import Fqdn, to_wire
 OwnerID = NewType("OwnerID", str)
 """The instance ID of a record owner. It is empty in legacy single-owner zones."""
 
-STATE_LABEL: Final = "_dnsweaver-state"
-PAGE_LABEL: Final = "_dw-p"
+MAX_OWNER_OCTETS: Final = 63
 MARKER_LABEL: Final = "_dnsweaver"
 OWNER_HASH_DIGITS: Final = 16
 PAGE_HASH_DIGITS: Final = 32
@@ -20,8 +21,36 @@ PAGE_HASH_DIGITS: Final = 32
 _MAX_QUOTED_CHARS: Final = 60
 
 
+class Layout(Enum):
+    """The labels under which a snapshot is stored. An owner has at most one snapshot in each layout."""
+
+    STANDARD = "_dnsweaver-state", "_dw-p"
+    EXTENDED = "_dns-api-state", "_da-p"
+    """For entries that dnsweaver rejects. A single one in a standard snapshot makes the whole zone unreadable to it."""
+
+    def __init__(self, state_label: str, page_label: str) -> None:
+        self.state_label, self.page_label = state_label, page_label
+
+    @classmethod
+    def of(cls, state_name: Fqdn) -> Layout:
+        """Return the layout that a manifest name belongs to."""
+        return cls.EXTENDED if state_name.startswith(f"{cls.EXTENDED.state_label}.") else cls.STANDARD
+
+
+def is_portable_owner_id(owner: OwnerID) -> bool:
+    """Return whether dnsweaver accepts the owner ID."""
+    return "=" not in owner and len(owner.encode()) <= MAX_OWNER_OCTETS
+
+
+def parse_writer_id(owner: str) -> OwnerID:
+    """Validate an owner ID that is to receive entries. Raises FormatError."""
+    if not is_portable_owner_id(parse_owner_id(owner)):
+        raise FormatError(f"owner ID must have at most {MAX_OWNER_OCTETS} octets and no '=', got {quote(owner)}")
+    return OwnerID(owner)
+
+
 def parse_owner_id(owner: str) -> OwnerID:
-    """Validate an owner ID. Raises FormatError."""
+    """Validate an existing owner's ID, which may predate the limits of `parse_writer_id`. Raises FormatError."""
     for character in owner:
         if character == "," or not character.isprintable():
             message = f"owner ID must be printable text without commas, got {quote(owner)}"
@@ -34,19 +63,25 @@ def owner_hash(owner: OwnerID) -> str:
     return hashlib.sha256(owner.encode()).hexdigest()[:OWNER_HASH_DIGITS]
 
 
-def shared_state_name(zone: Fqdn) -> Fqdn:
+def shared_state_name(zone: Fqdn, layout: Layout = Layout.STANDARD) -> Fqdn:
     """Return the manifest name that all owners share when the backend cannot list names."""
-    return Fqdn(f"{STATE_LABEL}.{zone}")
+    return Fqdn(f"{layout.state_label}.{zone}")
 
 
-def owner_state_name(zone: Fqdn, owner: OwnerID) -> Fqdn:
+def owner_state_name(zone: Fqdn, owner: OwnerID, layout: Layout = Layout.STANDARD) -> Fqdn:
     """Return the per-owner manifest name, used when the backend can list names."""
-    return Fqdn(f"{STATE_LABEL}.{owner_hash(owner)}.{zone}")
+    return Fqdn(f"{layout.state_label}.{owner_hash(owner)}.{zone}")
 
 
-def page_name(zone: Fqdn, owner: OwnerID, digest: str) -> Fqdn:
+def state_names(zone: Fqdn, owners: Collection[OwnerID]) -> list[Fqdn]:
+    """Return every name at which the manifests of `owners` can be stored."""
+    shared = [shared_state_name(zone, layout) for layout in Layout]
+    return shared + [owner_state_name(zone, owner, layout) for owner in owners for layout in Layout]
+
+
+def page_name(zone: Fqdn, owner: OwnerID, digest: str, layout: Layout = Layout.STANDARD) -> Fqdn:
     """Return the DNS name at which a page is stored."""
-    return Fqdn(f"{PAGE_LABEL}.{owner_hash(owner)}.{digest[:PAGE_HASH_DIGITS]}.{zone}")
+    return Fqdn(f"{layout.page_label}.{owner_hash(owner)}.{digest[:PAGE_HASH_DIGITS]}.{zone}")
 
 
 def marker_name(fqdn: Fqdn) -> str:
@@ -56,15 +91,16 @@ def marker_name(fqdn: Fqdn) -> str:
 
 def state_hash(name: Fqdn, zone: Fqdn) -> str | None:
     """Return the owner hash in a manifest name, "" for the shared name, or None for any other name."""
-    if name == shared_state_name(zone):
+    layout = Layout.of(name)
+    if name == shared_state_name(zone, layout):
         return ""
-    digits = name.removeprefix(f"{STATE_LABEL}.").removesuffix(f".{zone}")
-    return digits if name == f"{STATE_LABEL}.{digits}.{zone}" and _is_hex(digits, OWNER_HASH_DIGITS) else None
+    digits = name.removeprefix(f"{layout.state_label}.").removesuffix(f".{zone}")
+    return digits if name == f"{layout.state_label}.{digits}.{zone}" and _is_hex(digits, OWNER_HASH_DIGITS) else None
 
 
 def is_ownership_name(name: Fqdn, zone: Fqdn) -> bool:
     """Return whether `name` is reserved for a manifest, page or marker."""
-    is_page = name.startswith(f"{PAGE_LABEL}.") and name.endswith(f".{zone}")
+    is_page = name.startswith(tuple(f"{each.page_label}." for each in Layout)) and name.endswith(f".{zone}")
     return is_page or is_marker_name(name, zone) or state_hash(name, zone) is not None
 
 

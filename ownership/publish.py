@@ -15,7 +15,16 @@ from ownership.codec.encoding import Digest, compute_digest
 from ownership.codec.snapshot import EncodedManifest, Page, Snapshot, next_snapshot
 from ownership.entry import Entry
 from ownership.errors import BackendError, ConflictError, HistoryChangedError, OutcomeUnknownError
-from ownership.naming import OwnerID, owner_state_name, page_name, parse_owner_id, quote, shared_state_name
+from ownership.naming import (
+    Layout,
+    OwnerID,
+    owner_state_name,
+    page_name,
+    parse_owner_id,
+    parse_writer_id,
+    quote,
+    shared_state_name,
+)
 from ownership.state import ZoneState, group_manifests, list_states, read_state, unused_pages
 
 
@@ -28,9 +37,9 @@ class CleanupResult:
     incomplete_reason: str = ""
 
 
-async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID) -> CleanupResult:
+async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID, layout: Layout) -> CleanupResult:
     """Delete superseded revisions, oldest first and pages before manifests. Failures are reported in the result."""
-    found = state.owners.get(owner)
+    found = state.snapshots.get((owner, layout))
     if found is None or not found.chain.predecessors:
         return CleanupResult()
     if not state.may_delete:
@@ -39,28 +48,42 @@ async def clean_up(backend: Backend, state: ZoneState, owner: OwnerID) -> Cleanu
     for predecessor in found.chain.predecessors:
         try:
             for digest in unused_pages(predecessor, found.chain.selected):
-                pages += await remove_page(backend, owner, digest)
-            await remove_manifest(backend, state, predecessor)
+                pages += await remove_page(backend, owner, digest, layout)
+            await remove_manifest(backend, state, predecessor, layout)
         except BackendError as error:
             return CleanupResult(manifests, pages, f"revision {predecessor.manifest.revision}: {error}")
         manifests += 1
     return CleanupResult(manifests, pages)
 
 
-async def remove_page(backend: Backend, owner: OwnerID, digest: Digest) -> int:
+async def remove_page(backend: Backend, owner: OwnerID, digest: Digest, layout: Layout) -> int:
     """Delete a page, keeping other TXT values at its name. Return the number deleted. Raises BackendError."""
-    name = page_name(backend.zone, owner, digest)
+    name = page_name(backend.zone, owner, digest, layout)
     values = [value for value in await backend.read_txt(name) if compute_digest(value) == digest]
     for value in values:
         await delete_and_verify(backend, name, value)
     return len(values)
 
 
-async def remove_manifest(backend: Backend, state: ZoneState, sealed: EncodedManifest) -> None:
+async def remove_manifest(backend: Backend, state: ZoneState, sealed: EncodedManifest, layout: Layout) -> None:
     """Delete a manifest at every name where it was seen; raises BackendError."""
     for text in state.listing:
-        if text.value == sealed.value:
+        if text.value == sealed.value and Layout.of(text.name) is layout:
             await delete_and_verify(backend, text.name, text.value)
+
+
+async def remove_empty_manifests(backend: Backend, owner: OwnerID) -> str:
+    """Delete the manifests of an owner without entries. Return the reason for keeping them, or "" on success."""
+    state = await read_state(backend, (owner,))
+    if state.get_entries(owner) or not state.may_delete:
+        return f"owner {quote(owner)} has new entries, or ownership in {state.zone} has become ambiguous"
+    try:
+        for layout in Layout:
+            if snapshot := state.get_snapshot(owner, layout):
+                await remove_manifest(backend, state, snapshot.sealed, layout)
+    except BackendError as error:
+        return str(error)
+    return ""
 
 
 MAX_ATTEMPTS: Final = 8
@@ -72,7 +95,7 @@ EntryUpdate = Callable[[tuple[Entry, ...]], Iterable[Entry]]
 
 @dataclass(frozen=True, slots=True)
 class CommitResult:
-    """The result of a publish. `snapshot` is None if the owner had none and nothing needed to be written."""
+    """The result of a publish. `snapshot` is the standard one, or None if the owner still has none."""
 
     snapshot: Snapshot | None
     changed: bool = False
@@ -87,8 +110,8 @@ class Publisher:
     Different owners can publish concurrently. Concurrent publishers for the same owner cause HistoryChangedError
     or, at worst, ambiguous ownership.
 
-    Methods raise subclasses of OwnershipError and are always safe to retry. After an error the previous snapshot
-    is still in effect, except that after OutcomeUnknownError the new one may be.
+    Methods raise subclasses of OwnershipError and are always safe to retry. After an error each of the owner's
+    snapshots is at either its previous or its new revision.
     """
 
     def __init__(self, backend: Backend, owner: OwnerID) -> None:
@@ -127,59 +150,86 @@ class Publisher:
 
     async def _attempt(self, change: EntryUpdate, skip_if_absent: bool) -> CommitResult:
         state = await read_state(self._backend, (self._owner,))
-        previous = state.get_snapshot(self._owner)
-        if previous is None and skip_if_absent:
+        current = state.get_entries(self._owner)
+        if self._owner not in state.owners and skip_if_absent:
             return CommitResult(None)
-        desired = set(change(previous.entries if previous is not None else ()))
-        if previous is not None and desired == set(previous.entries):
-            return CommitResult(previous, cleanup=await clean_up(self._backend, state, self._owner))
-        snapshot = next_snapshot(previous, self._owner, desired, self._backend.txt_value_bytes)
-        written = await self._stage(snapshot, previous)
-        await self._write_manifest(snapshot, state)
-        cleanup = await self._confirm(snapshot)
+        desired = set(change(current))
+        if not desired.issubset(current):
+            parse_writer_id(self._owner)
+        # The extended snapshot goes first, so an entry that moves there is always in at least one.
+        planned = {layout: self._plan(state, layout, desired) for layout in (Layout.EXTENDED, Layout.STANDARD)}
+        first, last = [await self._apply(state, layout, snapshot) for layout, snapshot in planned.items()]
+        return CommitResult(
+            last.snapshot,
+            first.changed or last.changed,
+            first.pages_written + last.pages_written,
+            first.pages_kept + last.pages_kept,
+            CleanupResult(
+                first.cleanup.manifests + last.cleanup.manifests,
+                first.cleanup.pages + last.cleanup.pages,
+                first.cleanup.incomplete_reason or last.cleanup.incomplete_reason,
+            ),
+        )
+
+    def _plan(self, state: ZoneState, layout: Layout, desired: Iterable[Entry]) -> Snapshot | None:
+        """Build the next revision in a layout, or return None if none is needed."""
+        previous = state.get_snapshot(self._owner, layout)
+        entries = {entry for entry in desired if entry.layout is layout}
+        unchanged = entries == set(previous.entries) if previous else layout is Layout.EXTENDED and not entries
+        return None if unchanged else next_snapshot(previous, self._owner, entries, self._backend.txt_value_bytes)
+
+    async def _apply(self, state: ZoneState, layout: Layout, snapshot: Snapshot | None) -> CommitResult:
+        previous = state.get_snapshot(self._owner, layout)
+        if snapshot is None:
+            return CommitResult(previous, cleanup=await clean_up(self._backend, state, self._owner, layout))
+        written = await self._stage(snapshot, previous, layout)
+        await self._write_manifest(snapshot, state, layout)
+        cleanup = await self._confirm(snapshot, layout)
         return CommitResult(snapshot, True, written, len(snapshot.pages) - written, cleanup)
 
-    async def _stage(self, snapshot: Snapshot, previous: Snapshot | None) -> int:
+    async def _stage(self, snapshot: Snapshot, previous: Snapshot | None, layout: Layout) -> int:
         """Write any missing pages and return the number that are new in this revision."""
         known = {page.digest for page in previous.pages} if previous is not None else set()
         new_pages = [page for page in snapshot.pages if page.digest not in known]
         for page in new_pages:
-            await self._stage_page(page)
+            await self._stage_page(page, layout)
         return len(new_pages)
 
-    async def _stage_page(self, page: Page) -> None:
-        name = page_name(self._backend.zone, self._owner, page.digest)
+    async def _stage_page(self, page: Page, layout: Layout) -> None:
+        name = page_name(self._backend.zone, self._owner, page.digest, layout)
         existing = await self._backend.read_txt(name)
         if page.value not in existing:
             await add_and_verify(self._backend, name, page.value, existing)
 
-    async def _write_manifest(self, snapshot: Snapshot, state: ZoneState) -> None:
+    async def _write_manifest(self, snapshot: Snapshot, state: ZoneState, layout: Layout) -> None:
         """Write the manifest, unless the owner's manifests have changed since `state` was read."""
         listing = await list_states(self._backend, (self._owner,))
-        if self._own_manifests(listing) != self._own_manifests(state.listing):
+        if self._own_manifests(listing, layout) != self._own_manifests(state.listing, layout):
             raise HistoryChangedError(
                 f"{state.zone}: another writer concurrently published as owner {quote(self._owner)}"
             )
-        name = shared_state_name(state.zone)
+        name = shared_state_name(state.zone, layout)
         if self._backend.enumerates:
-            name = owner_state_name(state.zone, self._owner)
+            name = owner_state_name(state.zone, self._owner, layout)
         seen = [text.value for text in listing if text.name == name]
         await add_and_verify(self._backend, name, snapshot.sealed.value, seen)
 
-    async def _confirm(self, snapshot: Snapshot) -> CleanupResult:
+    async def _confirm(self, snapshot: Snapshot, layout: Layout) -> CleanupResult:
         """Verify that the new snapshot is current, then delete superseded revisions."""
         state = await read_state(self._backend, (self._owner,))
-        found = state.get_snapshot(self._owner)
+        found = state.get_snapshot(self._owner, layout)
         if found is None or found.sealed.digest != snapshot.sealed.digest:
             raise OutcomeUnknownError(
                 f"{state.zone}: another revision of owner {quote(self._owner)} is current after publishing"
             )
-        return await clean_up(self._backend, state, self._owner)
+        return await clean_up(self._backend, state, self._owner, layout)
 
-    def _own_manifests(self, listing: Iterable[TxtRecord]) -> set[bytes]:
+    def _own_manifests(self, listing: Iterable[TxtRecord], layout: Layout) -> set[bytes]:
         """Return the owner's manifest values, plus invalid values that could belong to it."""
-        texts = list(listing)
+        texts = [text for text in listing if Layout.of(text.name) is layout]
         found = group_manifests(self._backend.zone, texts)
-        own = {sealed.value for sealed in found.manifests.get(self._owner, ())}
-        others = {sealed.value for owner, each in found.manifests.items() if owner != self._owner for sealed in each}
+        own = {sealed.value for sealed in found.manifests.get((self._owner, layout), ())}
+        others = {
+            sealed.value for (owner, _), each in found.manifests.items() if owner != self._owner for sealed in each
+        }
         return own | {text.value for text in texts if text.value not in others}

@@ -1,4 +1,4 @@
-"""Release or transfer of a retired owner's entries, without changing the owned records.
+"""Release or transfer of some or all of an owner's entries, without changing the owned records.
 
 A transfer adds entries to the new owner before removing them from the old one, so no record is ever unowned.
 """
@@ -6,17 +6,36 @@ A transfer adds entries to the new owner before removing them from the old one, 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Final
 
 from ownership.backends.protocol import Backend
-from ownership.entry import Entry, build_entry, sorted_entries
+from ownership.entry import AmbiguousMarker, Entry, build_entry, sorted_entries
 from ownership.errors import AmbiguousError, FormatError, UnknownOwnerError
-from ownership.legacy import LegacyMarker, ProgressCallback, delete_markers, no_progress, plan_migration
+from ownership.legacy import LegacyMarker, ProgressCallback, delete_markers, name_markers, no_progress, plan_migration
 from ownership.member import Member
-from ownership.naming import OwnerID, quote
-from ownership.publish import Publisher
+from ownership.naming import MARKER_LABEL, OwnerID, is_portable_owner_id, quote
+from ownership.policy import ALIAS_METADATA_KEY
+from ownership.publish import Publisher, remove_empty_manifests
 from ownership.state import ZoneState, read_state
 from zonemodel.name import Fqdn
+
+
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """The record names and types to release. An empty set matches everything."""
+
+    names: frozenset[Fqdn] = frozenset()
+    types: frozenset[str] = frozenset()
+
+    def matches(self, name: str, entry: Entry | AmbiguousMarker) -> bool:
+        """Return whether the entry at a marker name is selected. An ambiguous marker could be of any type."""
+        if self.names and name.removeprefix(f"{MARKER_LABEL}.") not in self.names:
+            return False
+        return not self.types or not isinstance(entry, Entry) or _record_type(entry) in self.types
+
+
+EVERYTHING: Final = Selection()
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +45,8 @@ class ReleasePlan:
     entries: tuple[Entry, ...]
     markers: tuple[LegacyMarker, ...]
     ambiguous: tuple[LegacyMarker, ...]
+    unmatched: tuple[str, ...] = ()
+    """The selected names and types for which the owner has no entry."""
 
     @property
     def all_entries(self) -> tuple[Entry, ...]:
@@ -43,23 +64,32 @@ class ReleaseResult:
     incomplete_reason: str = ""
 
 
-def plan_release(state: ZoneState, markers: Iterable[LegacyMarker], owner: OwnerID) -> ReleasePlan:
+def plan_release(
+    state: ZoneState, markers: Iterable[LegacyMarker], owner: OwnerID, selection: Selection = EVERYTHING
+) -> ReleasePlan:
     """Plan the release of an owner's entries. Raises AmbiguousError or UnknownOwnerError."""
     if not state.may_delete:
         raise AmbiguousError(state.deletion_blocked_reason)
-    found = tuple(markers)
-    snapshot, marked = state.get_snapshot(owner), plan_migration(found, owner)
-    if snapshot is None and not marked.moved and not marked.ambiguous:
+    found = (*markers, *name_markers(state))
+    if owner not in state.owners and all(marker.owner != owner for marker in found):
         others = ", ".join(map(quote, sorted({*state.owners, *(marker.owner for marker in found)})))
         raise UnknownOwnerError(f"zone {state.zone} has no owner {quote(owner)}; known owners: {others or 'none'}")
-    return ReleasePlan(snapshot.entries if snapshot is not None else (), marked.moved, marked.ambiguous)
+    marked = plan_migration((each for each in found if selection.matches(each.record.name, each.entry)), owner)
+    entries = tuple(each for each in state.get_entries(owner) if each.is_exact and selection.matches(each.name, each))
+    plan = ReleasePlan(entries, marked.moved, marked.ambiguous)
+    matched = {text for each in plan.all_entries for text in (each.fqdn, _record_type(each))}
+    return replace(plan, unmatched=tuple(sorted((selection.names | selection.types) - matched)))
 
 
 async def preview_release(
-    backend: Backend, owner: OwnerID, markers: Iterable[LegacyMarker], to: OwnerID | None = None
+    backend: Backend,
+    owner: OwnerID,
+    markers: Iterable[LegacyMarker],
+    to: OwnerID | None = None,
+    selection: Selection = EVERYTHING,
 ) -> ReleasePlan:
     """Read the zone and return the release plan, without writing anything."""
-    return plan_release(await read_state(backend, _owners(owner, to)), markers, owner)
+    return plan_release(await read_state(backend, _owners(owner, to)), markers, owner, selection)
 
 
 async def release(
@@ -68,8 +98,9 @@ async def release(
     markers: Sequence[LegacyMarker],
     to: OwnerID | None = None,
     progress: ProgressCallback = no_progress,
+    selection: Selection = EVERYTHING,
 ) -> ReleaseResult:
-    """Copy the owner's entries to `to`, if given, then remove its entries and legacy markers.
+    """Copy the selected entries to `to`, if given, then remove them and their legacy markers from the owner.
 
     Raises OwnershipError. It is always safe to retry.
     """
@@ -77,7 +108,7 @@ async def release(
         raise FormatError(f"cannot transfer entries from owner {quote(owner)} to itself")
     owners = _owners(owner, to)
     state = await read_state(backend, owners)
-    plan = plan_release(state, markers, owner)
+    plan = plan_release(state, markers, owner, selection)
     if to is not None:
         await Publisher(backend, to).add(_entries_to_transfer(plan, state, to))
         state = await read_state(backend, owners)
@@ -92,6 +123,10 @@ async def release(
     state = await read_state(backend, owners)
     if not state.may_delete:
         return ReleaseResult(plan, incomplete_reason=state.deletion_blocked_reason)
+    # dnsweaver cannot read the zone while even an empty manifest has an owner ID that it rejects.
+    is_obsolete = not is_portable_owner_id(owner) and not state.get_entries(owner)
+    if is_obsolete and (reason := await remove_empty_manifests(backend, owner)):
+        return ReleaseResult(plan, incomplete_reason=reason)
     return ReleaseResult(plan, *await delete_markers(backend, plan.markers, progress))
 
 
@@ -101,8 +136,7 @@ def _owners(owner: OwnerID, to: OwnerID | None) -> tuple[OwnerID, ...]:
 
 def _entries_to_transfer(plan: ReleasePlan, state: ZoneState, to: OwnerID) -> list[Entry]:
     """Build entries for the released records that `to` does not own yet."""
-    snapshot = state.get_snapshot(to)
-    known = {_identity(entry) for entry in snapshot.entries} if snapshot is not None else set[tuple[Fqdn, Member]]()
+    known = {_identity(entry) for entry in state.get_entries(to) if entry.is_exact}
     return [
         build_entry(to, entry.fqdn, entry.marker.member, dict(entry.marker.metadata))
         for entry in plan.all_entries
@@ -110,5 +144,9 @@ def _entries_to_transfer(plan: ReleasePlan, state: ZoneState, to: OwnerID) -> li
     ]
 
 
-def _identity(entry: Entry) -> tuple[Fqdn, Member]:
-    return entry.fqdn, entry.marker.member.identity
+def _identity(entry: Entry) -> tuple[Fqdn, str, Member]:
+    return entry.fqdn, _record_type(entry), entry.marker.member.identity
+
+
+def _record_type(entry: Entry) -> str:
+    return dict(entry.marker.metadata).get(ALIAS_METADATA_KEY, entry.type)

@@ -15,8 +15,9 @@ from typing import Final
 from ownership.backends.protocol import Backend, TxtRecord
 from ownership.codec.encoding import Digest, compute_digest
 from ownership.codec.snapshot import EncodedManifest, Snapshot, assemble_snapshot, decode_manifest
+from ownership.entry import Entry, sorted_entries
 from ownership.errors import AmbiguousError, ConflictError, FormatError
-from ownership.naming import OwnerID, owner_hash, page_name, quote, state_hash
+from ownership.naming import Layout, OwnerID, owner_hash, page_name, quote, state_hash
 from zonemodel.name import Fqdn
 
 
@@ -123,10 +124,11 @@ class Ambiguity:
 
 @dataclass(frozen=True, slots=True)
 class OwnerState:
-    """An owner's valid manifest chain and current snapshot."""
+    """An owner's valid manifest chain and current snapshot in one layout."""
 
     chain: Chain
     snapshot: Snapshot
+    layout: Layout
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,9 +136,30 @@ class ZoneState:
     """A zone's valid snapshots and ambiguities. `listing` contains the sorted TXT records at all manifest names."""
 
     zone: Fqdn
-    owners: Mapping[OwnerID, OwnerState]
+    snapshots: Mapping[tuple[OwnerID, Layout], OwnerState]
     ambiguities: tuple[Ambiguity, ...]
     listing: tuple[TxtRecord, ...]
+
+    @property
+    def owners(self) -> list[OwnerID]:
+        """The sorted IDs of the owners that have a valid snapshot."""
+        return sorted({owner for owner, _ in self.snapshots})
+
+    @property
+    def claims(self) -> list[Entry]:
+        """The exact entries of all valid snapshots."""
+        entries = (entry for each in self.snapshots.values() for entry in each.snapshot.entries if entry.is_exact)
+        return list(dict.fromkeys(entries))
+
+    def get_entries(self, owner: OwnerID) -> tuple[Entry, ...]:
+        """Return the sorted entries of both of the owner's snapshots. Raises AmbiguousError."""
+        snapshots = (self.get_snapshot(owner, layout) for layout in Layout)
+        return sorted_entries(entry for each in snapshots if each is not None for entry in each.entries)
+
+    def needs_split(self, owner: OwnerID) -> bool:
+        """Return whether the owner's standard snapshot has entries that its next publish moves to the extended one."""
+        found = self.snapshots.get((owner, Layout.STANDARD))
+        return found is not None and any(entry.layout is Layout.EXTENDED for entry in found.snapshot.entries)
 
     @property
     def may_delete(self) -> bool:
@@ -148,21 +171,21 @@ class ZoneState:
         """The message that explains why `may_delete` is false."""
         return f"deletions in {self.zone} are blocked by ambiguous ownership: {self.ambiguities[0]}"
 
-    def get_snapshot(self, owner: OwnerID) -> Snapshot | None:
+    def get_snapshot(self, owner: OwnerID, layout: Layout = Layout.STANDARD) -> Snapshot | None:
         """Return the owner's current snapshot, or None if it has none. Raises AmbiguousError."""
         if reasons := [str(ambiguity) for ambiguity in self.ambiguities if ambiguity.affects(owner)]:
             raise AmbiguousError(
                 f"{self.zone}: the entries of owner {quote(owner)} are ambiguous: {'; '.join(reasons)}"
             )
-        state = self.owners.get(owner)
+        state = self.snapshots.get((owner, layout))
         return None if state is None else state.snapshot
 
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """The manifests of a zone by owner, before their pages are read."""
+    """The manifests of a zone by owner and layout, before their pages are read."""
 
-    manifests: Mapping[OwnerID, tuple[EncodedManifest, ...]]
+    manifests: Mapping[tuple[OwnerID, Layout], tuple[EncodedManifest, ...]]
     ambiguities: tuple[Ambiguity, ...]
 
 
@@ -190,7 +213,7 @@ async def list_states(backend: Backend, owners: Collection[OwnerID]) -> tuple[Tx
 
 def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
     """Decode manifests and group them by owner, reporting invalid or misplaced ones as ambiguities."""
-    manifests: dict[OwnerID, list[EncodedManifest]] = defaultdict(list)
+    manifests: dict[tuple[OwnerID, Layout], list[EncodedManifest]] = defaultdict(list)
     ambiguities: list[Ambiguity] = []
     for text in listing:
         name_hash = state_hash(text.name, zone) or ""
@@ -204,31 +227,33 @@ def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
             detail = f"the manifest is stored at {text.name}, the name of another owner"
             ambiguities.append(Ambiguity(AmbiguityReason.INVALID_MANIFEST, owner, detail, name_hash))
         else:
-            manifests[owner].append(sealed)
-    return Listing({owner: tuple(each) for owner, each in manifests.items()}, tuple(ambiguities))
+            manifests[owner, Layout.of(text.name)].append(sealed)
+    return Listing({key: tuple(each) for key, each in manifests.items()}, tuple(ambiguities))
 
 
-async def _read_owners(backend: Backend, found: Listing) -> tuple[dict[OwnerID, OwnerState], list[Ambiguity]]:
-    states: dict[OwnerID, OwnerState] = {}
+async def _read_owners(
+    backend: Backend, found: Listing
+) -> tuple[dict[tuple[OwnerID, Layout], OwnerState], list[Ambiguity]]:
+    states: dict[tuple[OwnerID, Layout], OwnerState] = {}
     ambiguities: list[Ambiguity] = []
-    for owner, manifests in sorted(found.manifests.items()):
-        chain = select_chain(manifests)
+    for owner, layout in sorted(found.manifests, key=lambda key: (key[0], key[1] is Layout.EXTENDED)):
+        chain = select_chain(found.manifests[owner, layout])
         if isinstance(chain, BrokenChain):
             ambiguities.append(Ambiguity(AmbiguityReason(chain.reason.value), owner, chain.detail))
         elif chain is not None:
             try:
-                states[owner] = OwnerState(chain, await read_snapshot(backend, chain.selected))
+                states[owner, layout] = OwnerState(chain, await read_snapshot(backend, chain.selected, layout), layout)
             except FormatError as error:
                 ambiguities.append(Ambiguity(AmbiguityReason.INVALID_PAGES, owner, str(error)))
     return states, ambiguities
 
 
-async def read_snapshot(backend: Backend, sealed: EncodedManifest) -> Snapshot:
+async def read_snapshot(backend: Backend, sealed: EncodedManifest, layout: Layout) -> Snapshot:
     """Fetch a manifest's pages and assemble the snapshot. Raises FormatError or BackendError."""
     owner = sealed.manifest.owner
     values: dict[Digest, bytes] = {}
     for digest in sealed.manifest.pages:
-        name = page_name(backend.zone, owner, digest)
+        name = page_name(backend.zone, owner, digest, layout)
         found = await backend.read_txt(name)
         values.update((digest, value) for value in found if compute_digest(value) == digest)
         if digest not in values and found:

@@ -9,7 +9,7 @@ from enum import StrEnum
 
 from ownership.backends.protocol import Backend
 from ownership.entry import Entry, sorted_entries
-from ownership.legacy import LegacyMarker, fetch_markers, parse_markers
+from ownership.legacy import LegacyMarker, fetch_markers, name_markers, parse_markers
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, marker_name, quote
 from ownership.state import ZoneState, read_state
@@ -49,10 +49,9 @@ class ZoneOwnership:
         self.owner_id = owner_id
         self._entries: dict[tuple[Fqdn, MemberType], list[Entry]] = defaultdict(list)
         self._ambiguous: dict[str, list[LegacyMarker]] = defaultdict(list)
-        for owner in state.owners.values():
-            for entry in owner.snapshot.entries:
-                self._entries[entry.fqdn, entry.type].append(entry)
-        for marker in markers:
+        for entry in state.claims:
+            self._entries[entry.fqdn, entry.type].append(entry)
+        for marker in (*markers, *name_markers(state)):
             if isinstance(marker.entry, Entry):
                 self._entries[marker.entry.fqdn, marker.entry.type].append(marker.entry)
             else:
@@ -91,7 +90,8 @@ class ZoneOwnership:
 
     def other_owners(self) -> tuple[OwnerID, ...]:
         """Return the sorted IDs of other owners that have entries in the zone."""
-        return tuple(sorted({each.owner for found in self._entries.values() for each in found} - {self.owner_id}))
+        owners = {each.owner for found in self._entries.values() for each in found}
+        return tuple(sorted(owners.union(each.owner for each in name_markers(self.state)) - {self.owner_id}))
 
     def _find_ambiguity(self, fqdn: Fqdn, entries: Iterable[Entry]) -> str:
         """Return the reason why a record set's ownership is ambiguous, or "" if it is not."""

@@ -45,13 +45,14 @@ from ownership.legacy import (
     fetch_markers,
     fits_zone,
     migrate,
+    name_markers,
     parse_markers,
     plan_migration,
     plan_restoration,
     restore,
 )
-from ownership.naming import OwnerID, parse_owner_id, quote
-from ownership.release import ReleaseResult, preview_release, release
+from ownership.naming import OwnerID, marker_name, parse_owner_id, parse_writer_id, quote
+from ownership.release import ReleaseResult, Selection, preview_release, release
 from ownership.state import ZoneState, read_state
 from zonemodel.name import Fqdn, validate_domain_name
 
@@ -216,10 +217,12 @@ def show(
 
     with _exit_on_error():
         state, markers = with_backend(backend_options, read)
+    wanted = {marker_name(Fqdn(name)) for name in selected}
+    if unversioned := [each for each in name_markers(state) if not selected or each.record.name in wanted]:
+        markers = (*(markers or ()), *unversioned)
     entries = [
         entry
-        for each in state.owners.values()
-        for entry in each.snapshot.entries
+        for entry in state.claims
         if entry.fqdn in selected or (not selected and (claims or output is OwnershipFormat.JSON))
     ]
     if output is OwnershipFormat.JSON:
@@ -269,7 +272,7 @@ def migrate_command(
     """Move an owner's legacy per-record markers into its snapshot.
 
     Markers are deleted only after the snapshot has been read back. Ambiguous markers and other owners' markers
-    are kept.
+    are kept. Existing entries that dnsweaver cannot read move to the extended snapshot.
 
     Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """
@@ -284,7 +287,7 @@ def migrate_command(
             return await migrate(backend, owner_id, await _load_markers(backend, name or ()), on_progress)
 
     with _exit_on_error():
-        owner_id = parse_owner_id(owner)
+        owner_id = parse_writer_id(owner)
         if dry_run:
             plan, state = with_backend(backend_options, preview)
             print_migration(plan, state, None, output)
@@ -301,7 +304,8 @@ def restore_command(
 ) -> None:
     """Convert an owner's snapshot back to legacy per-record markers.
 
-    The snapshot is deleted only after every marker has been read back.
+    The snapshot is deleted only after every marker has been read back. With --server, the same applies to
+    dnsweaver's catalog of hostnames.
 
     Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """
@@ -309,8 +313,7 @@ def restore_command(
     async def preview(backend: Backend) -> RestoreResult:
         state = await read_state(backend, (owner_id,))
         plan_restoration(state, owner_id)
-        snapshot = state.get_snapshot(owner_id)
-        return RestoreResult(snapshot.entries if snapshot is not None else ())
+        return RestoreResult(state.get_entries(owner_id))
 
     async def work(backend: Backend) -> RestoreResult:
         with show_progress() as on_progress:
@@ -328,30 +331,39 @@ def release_command(
         str | None,
         typer.Option(help="Transfer the records to this owner ID.", metavar="ID", show_default=False),
     ] = None,
+    name: Annotated[
+        list[str] | None,
+        typer.Option("--name", help="Release only the records at this name. Repeatable.", metavar="NAME"),
+    ] = None,
+    types: Annotated[
+        list[str] | None, typer.Option("--type", help="Release only records of this type. Repeatable.", metavar="TYPE")
+    ] = None,
     markers: MarkersOption = False,
     dry_run: DryRunOption = False,
     output: OutputOption = OwnershipFormat.TABLE,
 ) -> None:
-    """Release a retired owner's records, or transfer them to another owner.
+    """Release some or all of an owner's records, or transfer them to another owner.
 
     The DNS records and any ambiguous markers are kept. A controller that still uses this owner ID reclaims its
     records on the next reconcile.
 
     Exit codes: 0 success; 1 ambiguous, failed or incomplete; 2 usage error.
     """
+    names = frozenset(Fqdn(each.lower().rstrip(".")) for each in name or ())
+    selection = Selection(names, frozenset(each.upper() for each in types or ()))
 
     async def found(backend: Backend) -> tuple[LegacyMarker, ...]:
-        return await _load_markers(backend, ()) if markers or backend.enumerates else ()
+        return await _load_markers(backend, names) if names or markers or backend.enumerates else ()
 
     async def preview(backend: Backend) -> ReleaseResult:
-        return ReleaseResult(await preview_release(backend, owner_id, await found(backend), new_owner))
+        return ReleaseResult(await preview_release(backend, owner_id, await found(backend), new_owner, selection))
 
     async def work(backend: Backend) -> ReleaseResult:
         with show_progress() as on_progress:
-            return await release(backend, owner_id, await found(backend), new_owner, on_progress)
+            return await release(backend, owner_id, await found(backend), new_owner, on_progress, selection)
 
     with _exit_on_error():
-        owner_id, new_owner = parse_owner_id(owner), parse_owner_id(to) if to is not None else None
+        owner_id, new_owner = parse_owner_id(owner), parse_writer_id(to) if to is not None else None
         if owner_id == new_owner:
             raise typer.BadParameter("must differ from --owner", param_hint="--to")
         result = with_backend(backend_options, preview if dry_run else work)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -20,9 +20,9 @@ from rich.progress import Progress as Bar
 from cli.table import TableWriter
 from kube.text import pluralize
 from ownership.entry import Entry
-from ownership.legacy import LegacyMarker, MigrationPlan, MigrationResult, RestoreResult, fits_zone
+from ownership.legacy import LegacyMarker, MigrationPlan, MigrationResult, RestoreResult, fits_zone, name_markers
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, quote
+from ownership.naming import Layout, OwnerID, is_portable_owner_id, quote
 from ownership.release import ReleasePlan, ReleaseResult
 from ownership.state import Ambiguity, OwnerState, ZoneState
 from zonemodel.name import Fqdn
@@ -52,13 +52,14 @@ def format_owner(owner: OwnerID | None) -> str:
 def format_state(state: ZoneState) -> list[str]:
     """Format the table of owners, followed by any ambiguities."""
     rows: list[tuple[str, ...]] = [("OWNER", "REVISION", "CLAIMS", "PAGES", "SUPERSEDED", "DIGEST")]
-    for owner, each in sorted(state.owners.items()):
+    for (owner, layout), each in state.snapshots.items():
+        label = format_owner(owner) + (" (extended)" if layout is Layout.EXTENDED else "")
         manifest = each.chain.selected.manifest
         counts = (
             str(number)
             for number in (manifest.revision, manifest.entries, len(manifest.pages), len(each.chain.predecessors))
         )
-        rows.append((format_owner(owner), *counts, each.chain.selected.digest[:12]))
+        rows.append((label, *counts, each.chain.selected.digest[:12]))
     lines = TableWriter().format_rows(rows) if len(rows) > 1 else [f"{state.zone}: no ownership snapshots"]
     return [*lines, *(format_ambiguity(ambiguity) for ambiguity in state.ambiguities)]
 
@@ -66,7 +67,8 @@ def format_state(state: ZoneState) -> list[str]:
 def format_entries(entries: Iterable[Entry]) -> list[str]:
     rows = [("NAME", "TYPE", "OWNER", "TARGET")]
     rows += [
-        (entry.fqdn, entry.type, format_owner(entry.owner), format_target(entry.marker.member)) for entry in entries
+        (each["name"], each["type"] or "-", format_owner(each["owner"]), each["target"] or "")
+        for each in map(entry_to_json, entries)
     ]
     return TableWriter().format_rows(rows) if len(rows) > 1 else []
 
@@ -102,7 +104,7 @@ def state_to_json(state: ZoneState, entries: Sequence[Entry], markers: Sequence[
     document: dict[str, Any] = {
         "zone": state.zone,
         "mayDelete": state.may_delete,
-        "owners": [_owner_to_json(owner, each) for owner, each in sorted(state.owners.items())],
+        "owners": [_owner_to_json(owner, each) for (owner, _), each in state.snapshots.items()],
         "claims": [entry_to_json(entry) for entry in entries],
         "faults": [{"reason": each.reason, "owner": each.owner, "detail": each.detail} for each in state.ambiguities],
     }
@@ -112,6 +114,8 @@ def state_to_json(state: ZoneState, entries: Sequence[Entry], markers: Sequence[
 
 
 def entry_to_json(entry: Entry) -> dict[str, Any]:
+    if not entry.is_exact:
+        return {"name": entry.fqdn, "type": None, "owner": entry.owner, "target": None, "metadata": {}}
     member = entry.marker.member
     return {
         "name": entry.fqdn,
@@ -151,6 +155,7 @@ def _owner_to_json(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
     selected = state.chain.selected
     return {
         "owner": owner,
+        **({"extended": True} if state.layout is Layout.EXTENDED else {}),
         "revision": selected.manifest.revision,
         "digest": selected.digest,
         "claims": selected.manifest.entries,
@@ -164,6 +169,7 @@ NOT_MIGRATED: Final = "NotMigrated"
 UNCLEAR_MARKER: Final = "UnclearMarker"
 UNCLEAR_CLAIM: Final = "UnclearClaim"
 OUTSIDE_ZONE: Final = "OutsideZone"
+INCOMPATIBLE: Final = "Incompatible"
 SHARED: Final = "Shared"
 
 
@@ -172,19 +178,17 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
     for ambiguity in state.ambiguities:
         yield OwnershipFinding(True, ambiguity.reason, ambiguity.owner, ambiguity.detail)
     marker_entries = []
-    for marker in markers:
+    for marker in (*markers, *name_markers(state)):
         if isinstance(marker.entry, Entry):
             marker_entries.append(marker.entry)
         else:
             yield OwnershipFinding(True, UNCLEAR_MARKER, marker.owner, f"{marker.record.name}: {marker.entry.reason}")
-    for claim in sorted(
-        (*marker_entries, *(entry for each in state.owners.values() for entry in each.snapshot.entries))
-    ):
+    for claim in sorted((*marker_entries, *state.claims)):
         member = claim.marker.member
         if not member.is_valid:
             detail = f"the entry for {claim.fqdn} {claim.type} has an invalid target {quote(member.target)}"
             yield OwnershipFinding(True, UNCLEAR_CLAIM, claim.owner, detail)
-    for owner, each in sorted(state.owners.items()):
+    for (owner, _), each in state.snapshots.items():
         if each.chain.predecessors:
             revisions = ", ".join(str(sealed.manifest.revision) for sealed in each.chain.predecessors)
             yield OwnershipFinding(False, SUPERSEDED, owner, f"revisions awaiting cleanup: {revisions}")
@@ -198,13 +202,23 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
             False, NOT_MIGRATED, claim.owner, f"{claim.name} is a legacy marker for type {claim.type}"
         )
     yield from _find_shared(state)
+    yield from _find_incompatible(state)
+
+
+def _find_incompatible(state: ZoneState) -> Iterator[OwnershipFinding]:
+    for owner in state.owners:
+        if not is_portable_owner_id(owner):
+            detail = "dnsweaver rejects this owner ID; rename it with `dns-api ownership release --to`"
+            yield OwnershipFinding(False, INCOMPATIBLE, owner, detail)
+        elif state.needs_split(owner):
+            detail = "dnsweaver rejects some entries; move them with `dns-api ownership migrate`"
+            yield OwnershipFinding(False, INCOMPATIBLE, owner, detail)
 
 
 def _find_shared(state: ZoneState) -> Iterator[OwnershipFinding]:
     owners: dict[tuple[Fqdn, MemberType], set[OwnerID]] = defaultdict(set)
-    for owner, each in state.owners.items():
-        for entry in each.snapshot.entries:
-            owners[entry.fqdn, entry.type].add(owner)
+    for entry in state.claims:
+        owners[entry.fqdn, entry.type].add(entry.owner)
     for (fqdn, kind), found in sorted(owners.items()):
         if len(found) > 1:
             first, *others = sorted(found)
@@ -279,7 +293,8 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OwnershipFo
             if result.incomplete_reason
             else [_format_release(plan, to, dry_run=dry_run)]
         )
-    if result.incomplete_reason or plan.ambiguous:
+    print_lines((f"error: no claim of this owner matches {each}" for each in plan.unmatched), err=True)
+    if result.incomplete_reason or plan.ambiguous or plan.unmatched:
         raise typer.Exit(EXIT_AMBIGUOUS)
 
 
@@ -292,16 +307,10 @@ def _format_release(plan: ReleasePlan, to: OwnerID | None, *, dry_run: bool) -> 
 
 
 def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str:
-    owners = ", ".join(
-        f"{format_owner(owner)} {_format_entry_count(each.snapshot.entries)}"
-        for owner, each in sorted(state.owners.items())
-    )
+    counts = Counter(entry.owner for entry in state.claims)
+    owners = ", ".join(f"{format_owner(owner)} with {pluralize(counts[owner], 'claim')}" for owner in state.owners)
     ambiguous = sum(finding.ambiguous for finding in results)
     return f"{state.zone}: {owners or 'no ownership snapshots'}; {ambiguous} ambiguous, {pluralize(len(results) - ambiguous, 'note')}"
-
-
-def _format_entry_count(entries: Sequence[Entry]) -> str:
-    return f"with {pluralize(len(entries), 'claim')}"
 
 
 def print_lines(lines: Iterable[str], *, err: bool = False) -> None:

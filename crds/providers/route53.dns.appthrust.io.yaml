@@ -68,8 +68,8 @@ spec:
                   ownerID:
                     type: string
                     description: Owner name, unique among the zone's writers. Required when mode is Snapshot.
-                    maxLength: 100
-                    pattern: ^[ -+\--~]+$
+                    maxLength: 63
+                    pattern: ^[ -+\--<>-~]+$
     zone:
       schemas:
         adoption:

@@ -28,8 +28,9 @@ from ownership.backends import text
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.codec.snapshot import MANIFEST_PREFIX, PAGE_PREFIX
+from ownership.entry import Entry
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
-from ownership.naming import OwnerID, is_marker_name, owner_state_name, shared_state_name
+from ownership.naming import OwnerID, is_marker_name, state_names
 from zonemodel.name import Fqdn
 
 _OWNERSHIP_PREFIXES: Final = (MANIFEST_PREFIX, PAGE_PREFIX, b"heritage=dnsweaver")
@@ -37,6 +38,9 @@ _PREREQUISITE_RCODES: Final = frozenset({dns.rcode.YXDOMAIN, dns.rcode.YXRRSET, 
 _REJECTION_RCODES: Final = frozenset(
     {dns.rcode.REFUSED, dns.rcode.NOTAUTH, dns.rcode.NOTZONE, dns.rcode.NOTIMP, dns.rcode.FORMERR}
 )
+_CATALOG_CHUNK_NAMES: Final = 100
+_MAX_CATALOG_CHUNKS: Final = 4096
+_CATALOG_ATTEMPTS: Final = 4
 
 
 class _TxtSet(NamedTuple):
@@ -44,6 +48,11 @@ class _TxtSet(NamedTuple):
 
     ttl_s: int | None
     rdatas: tuple[TXT, ...]
+
+    @property
+    def words(self) -> set[bytes]:
+        """The hostnames in a catalog chunk."""
+        return {word for rdata in self.rdatas for string in rdata.strings for word in string.split()}
 
 
 _EMPTY_SET: Final = _TxtSet(None, ())
@@ -69,7 +78,7 @@ class Rfc2136Backend:
         return False
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        names = [shared_state_name(self.zone), *(owner_state_name(self.zone, owner) for owner in owners)]
+        names = state_names(self.zone, owners)
         return [TxtRecord(name, value) for name in names for value in await self.read_txt(name)]
 
     async def list_markers(self) -> Sequence[TxtRecord]:
@@ -104,13 +113,61 @@ class Rfc2136Backend:
             return
         if values != set(seen):
             raise ConflictError(f"{name}: the values changed since they were read")
+        await self._write(name, existing, text.split(value))
+
+    async def restore_legacy_discovery(self, entries: Collection[Entry]) -> None:
+        """Add the entries' hostnames to dnsweaver's catalog, until a full read finds all of them."""
+        failure = "the names are missing after they were written"
+        for _ in range(_CATALOG_ATTEMPTS):
+            chunks = await self._read_catalog()
+            listed = {word.lower().rstrip(b".") for chunk in chunks for word in chunk.words}
+            missing = sorted({entry.fqdn.encode() for entry in entries} - listed, reverse=True)
+            if not missing:
+                return
+            try:
+                await self._extend_catalog(max(len(chunks) - 1, 0), missing)
+            except (ConflictError, OutcomeUnknownError) as error:
+                failure = str(error)
+        raise OutcomeUnknownError(f"{self.zone}: could not verify the dnsweaver catalog: {failure}")
+
+    async def _read_catalog(self) -> list[_TxtSet]:
+        """Return the catalog's chunks. Like dnsweaver, stop at the first missing one."""
+        chunks: list[_TxtSet] = []
+        while (chunk := await self._read(self._catalog_name(len(chunks)))).rdatas:
+            chunks.append(chunk)
+        return chunks
+
+    async def _extend_catalog(self, index: int, missing: list[bytes]) -> None:
+        """Move hostnames from `missing` into the chunks from `index` onwards."""
+        while missing:
+            existing = await self._read(name := self._catalog_name(index))
+            words = existing.words
+            while (
+                missing
+                and len(words) < _CATALOG_CHUNK_NAMES
+                and len(b" ".join((*words, missing[-1]))) < MAX_VALUE_BYTES
+            ):
+                words.add(missing.pop())
+            if words != existing.words:
+                await self._write(name, existing, sorted(words), replace=True)
+            index += 1
+
+    def _catalog_name(self, index: int) -> Fqdn:
+        if index >= _MAX_CATALOG_CHUNKS:
+            raise RejectedError(f"{self.zone}: the dnsweaver catalog has more than {_MAX_CATALOG_CHUNKS} chunks")
+        return Fqdn(f"_dnsweaver-catalog-{index}.{self.zone}")
+
+    async def _write(self, name: Fqdn, existing: _TxtSet, strings: Sequence[bytes], *, replace: bool = False) -> None:
+        """Add a TXT record, or replace the RRset with it, provided that the RRset still equals `existing`."""
         update = dns.update.UpdateMessage(_to_name(self.zone))
         if existing.rdatas:
             update.present(_to_name(name), *existing.rdatas)
         else:
             update.absent(_to_name(name), dns.rdatatype.TXT)
         ttl_s = self.ttl_s if existing.ttl_s is None else existing.ttl_s
-        update.add(_to_name(name), ttl_s, TXT(dns.rdataclass.IN, dns.rdatatype.TXT, text.split(value)))
+        if replace:
+            update.delete(_to_name(name), dns.rdatatype.TXT)
+        update.add(_to_name(name), ttl_s, TXT(dns.rdataclass.IN, dns.rdatatype.TXT, strings))
         await self._update(update, name)
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:

@@ -501,7 +501,8 @@ def test_programmed_zone_cannot_adopt_another_zone(harness: Harness, case: Scena
 
 @clouds
 def test_invalid_ownership_parameters_are_rejected(harness: Harness, case: Scenario) -> None:
-    for ownership in ({"mode": "Snapshot"}, {"mode": "Snapshot", "ownerID": "a,b"}, {"mode": "Often"}):
+    owners = [{"mode": "Snapshot", "ownerID": each} for each in ("a,b", "env=prod", "x" * 64)]
+    for ownership in ({"mode": "Snapshot"}, *owners, {"mode": "Often"}):
         with pytest.raises(Invalid, match="ownership"):
             harness.apply(case.use_class(ownership=ownership))
 
@@ -513,7 +514,7 @@ def test_record_sets_cannot_forge_ownership_entries(harness: Harness, case: Scen
     case.publish(case.zone, www)
     case.set_addresses("foreign", FOREIGN)
     entry = build_entry(OwnerID("team"), Fqdn(case.fqdn("foreign")), Member(MemberType.A, FOREIGN))
-    for owner in ("_dnsweaver.foreign", "_dnsweaver-state"):
+    for owner in ("_dnsweaver.foreign", "_dnsweaver-state", "_dns-api-state"):
         forged = case.record_set(owner, "TXT", {"values": [entry.value]})
         harness.apply(forged)
         case.expect(forged, "False/ProviderInvalidRequest")

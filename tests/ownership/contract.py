@@ -6,11 +6,12 @@ Subclass `BackendContract` and provide a `backend` fixture for a zone with no ow
 from __future__ import annotations
 
 from ownership.backends.protocol import Backend
+from ownership.codec.snapshot import next_snapshot
 from ownership.entry import Entry, build_entry, sorted_entries
 from ownership.errors import ConflictError
 from ownership.legacy import migrate, parse_markers, restore
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, owner_state_name, shared_state_name
+from ownership.naming import OwnerID, owner_state_name, page_name, shared_state_name
 from ownership.publish import Publisher
 from ownership.state import read_state
 from ownership.view import OwnerKind, read_ownership
@@ -27,6 +28,18 @@ def sample_entries(backend: Backend, owner: OwnerID, count: int) -> tuple[Entry,
         )
 
     return sorted_entries(map(one, range(count)))
+
+
+async def write_standard_snapshot(backend: Backend, owner: OwnerID, *entries: Entry) -> None:
+    """Store any entries in a standard snapshot, as dnsweaver or an earlier version would."""
+    snapshot = next_snapshot(None, owner, entries, backend.txt_value_bytes)
+    for page in snapshot.pages:
+        await backend.add_txt(page_name(backend.zone, owner, page.digest), page.value, ())
+    await backend.add_txt(owner_state_name(backend.zone, owner), snapshot.sealed.value, ())
+
+
+def mail_entry(owner: OwnerID, zone: str) -> Entry:
+    return build_entry(owner, Fqdn(zone), Member(MemberType.MX, "10 mx.example.net"))
 
 
 class BackendContract:
@@ -98,13 +111,13 @@ class BackendContract:
 
     async def test_markers_can_be_migrated_and_restored(self, backend: Backend) -> None:
         wild = build_entry(PROD, Fqdn(f"*.apps.{backend.zone}"), Member(MemberType.CNAME, "ingress.example.net"))
-        entries = (wild, *sample_entries(backend, PROD, 4))
+        entries = (wild, mail_entry(PROD, backend.zone), *sample_entries(backend, PROD, 3))
         for entry in entries:
             await backend.add_txt(Fqdn(entry.name), entry.value.encode(), ())
         done = await migrate(backend, PROD, parse_markers(await backend.list_markers()))
         assert (done.deleted, done.incomplete_reason) == (5, "")
         assert list(await backend.list_markers()) == []
-        assert (await read_state(backend, (PROD,))).owners[PROD].snapshot.entries == sorted_entries(entries)
+        assert (await read_state(backend, (PROD,))).get_entries(PROD) == sorted_entries(entries)
         assert (await restore(backend, PROD)).incomplete_reason == ""
         assert list(await backend.list_states((PROD,))) == []
         assert {text.value for text in await backend.list_markers()} == {entry.value.encode() for entry in entries}

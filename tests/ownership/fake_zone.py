@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, OutcomeUnknownError, UnavailableError
-from ownership.naming import OwnerID, is_marker_name, owner_state_name, shared_state_name, state_hash
+from ownership.naming import OwnerID, is_marker_name, state_hash, state_names
 from zonemodel.name import Fqdn
 
 T = TypeVar("T")
@@ -75,7 +75,7 @@ class FakeBackend:
     delay: int = 3
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        names = {shared_state_name(self.zone), *(owner_state_name(self.zone, owner) for owner in owners)}
+        names = set(state_names(self.zone, owners))
         if self.enumerates:
             names = {name for name in self.content.texts if state_hash(name, self.zone) is not None}
         return await self._read(lambda: self._texts(names))

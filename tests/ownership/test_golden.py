@@ -162,8 +162,8 @@ TAMPERED_PAGES = {
         "must be an ownership marker",
     ),
     "value without a record": (
-        entries_json(item(value="heritage=dnsweaver,instance=prod")),
-        "record-version is missing",
+        entries_json(item(value="heritage=dnsweaver,instance=prod,record-version=2")),
+        "record-type",
     ),
     "record of another version": (entries_json(item(value=WWW[1].replace("n=2", "n=3"))), "record-version"),
     "record of another type": (entries_json(item(value=marker("prod", "SOA", "x"))), "record-type"),

@@ -21,7 +21,7 @@ from ownership.legacy import (
     restore,
 )
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID
+from ownership.naming import Layout, OwnerID
 from ownership.publish import Publisher
 from ownership.state import read_state
 from tests.ownership import golden
@@ -372,7 +372,7 @@ def test_restore_keeps_empty_snapshot_until_predecessors_are_deleted() -> None:
         )
         with contextlib.suppress(OwnershipError):
             left += bool(run(restore(backend, PROD)).incomplete_reason)
-            owner_state = run(read_state(FakeBackend(zone), (PROD,))).owners.get(PROD)
+            owner_state = run(read_state(FakeBackend(zone), (PROD,))).snapshots.get((PROD, Layout.STANDARD))
             assert owner_state is None or owner_state.snapshot.entries == ()
         if zone.calls <= number:
             break

@@ -67,13 +67,13 @@ def prepared(setting: tuple[bool, bool]) -> FakeZone:
     return zone
 
 
-def assert_cleaned_up(zone: FakeZone, owners: int = 2) -> None:
-    """Assert that the zone has only one manifest per owner and the pages that they list."""
+def assert_cleaned_up(zone: FakeZone, snapshots: int = 2) -> None:
+    """Assert that the zone has only one manifest per snapshot and the pages that they list."""
     state = run(read_state(FakeBackend(zone)))
     assert not state.ambiguities
-    assert len(state.listing) == len(state.owners) == owners
-    pages = sum(len(each.snapshot.pages) for each in state.owners.values())
-    assert sum(map(len, zone.texts.values())) == owners + pages
+    assert len(state.listing) == len(state.snapshots) == snapshots
+    pages = sum(len(each.snapshot.pages) for each in state.snapshots.values())
+    assert sum(map(len, zone.texts.values())) == snapshots + pages
 
 
 @pytest.mark.parametrize("setting", SETTINGS)
@@ -356,8 +356,11 @@ def test_publish_extends_history_written_by_another_program() -> None:
     assert commit.snapshot is not None
     assert commit.snapshot.sealed.manifest.revision == 4
     assert commit.snapshot.sealed.manifest.previous == golden.sha(golden.THIRD)
-    assert [each.name for each in commit.snapshot.entries] == [golden.MAIL[0], f"_dnsweaver.host-001.{ZONE}"]
-    assert_cleaned_up(zone, 1)
+    assert [each.name for each in run(read_state(FakeBackend(zone))).get_entries(PROD)] == [
+        golden.MAIL[0],
+        f"_dnsweaver.host-001.{ZONE}",
+    ]
+    assert_cleaned_up(zone, 2)  # The MX entry has moved to the extended snapshot.
 
 
 AMBIGUOUS_MANIFESTS = {

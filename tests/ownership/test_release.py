@@ -10,7 +10,7 @@ from ownership.entry import Entry, build_entry
 from ownership.errors import AmbiguousError, BackendError, FormatError, OwnershipError, UnknownOwnerError
 from ownership.legacy import parse_markers
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, owner_state_name
+from ownership.naming import Layout, OwnerID, owner_state_name
 from ownership.publish import Publisher
 from ownership.release import plan_release, preview_release, release
 from ownership.state import read_state
@@ -65,7 +65,7 @@ def test_release_removes_only_owners_entries(enumerates: bool) -> None:
     assert owned_hosts(zone, NEW) == before
     assert is_untouched(zone)
     state = run(read_state(FakeBackend(zone, enumerates), (OLD,)))
-    assert state.owners[OLD].chain.selected.manifest.revision == 2, "expected a new, empty revision"
+    assert state.snapshots[OLD, Layout.STANDARD].chain.selected.manifest.revision == 2, "expected a new, empty revision"
     assert len([name for name in zone.names() if name.startswith("_dw-p.")]) == 2, "the released page should be deleted"
     assert run(release(FakeBackend(zone, enumerates), OLD, all_markers(zone))).plan.all_entries == ()
 
@@ -86,7 +86,7 @@ def test_interrupted_transfer_never_leaves_records_unowned(enumerates: bool, ste
         assert is_untouched(zone)
         steps += step
     assert steps > 60
-    snapshot = run(read_state(FakeBackend(zone, enumerates), (NEW,))).owners[NEW].snapshot
+    snapshot = run(read_state(FakeBackend(zone, enumerates), (NEW,))).snapshots[NEW, Layout.STANDARD].snapshot
     assert len(snapshot.entries) == 4, "existing entries must not be duplicated"
     assert {entry.marker.metadata for entry in snapshot.entries} == {(("note", "kept"),)}
 

@@ -58,7 +58,7 @@ def test_snapshot_is_persisted_in_zone_file(path: Path) -> None:
     run(Publisher(backend, PROD).publish(some(PROD, 500)))
     assert f"{golden.state_at('prod').removesuffix('.example.com')} 300 IN TXT" in path.read_text()
     state = run(read_state(open_zone_file(path)))
-    assert state.owners[PROD].snapshot.entries == some(PROD, 500)
+    assert state.get_entries(PROD) == some(PROD, 500)
 
 
 def test_write_preserves_other_records_and_increments_serial(path: Path) -> None:
@@ -84,7 +84,7 @@ async def test_owners_can_publish_concurrently(path: Path) -> None:
     owners = [OwnerID(name) for name in "abcd"]
     await asyncio.gather(*(Publisher(open_zone_file(path), owner).publish(some(owner, 30)) for owner in owners))
     state = await read_state(open_zone_file(path))
-    assert {owner: each.snapshot.entries for owner, each in state.owners.items()} == {o: some(o, 30) for o in owners}
+    assert {owner: state.get_entries(owner) for owner in state.owners} == {o: some(o, 30) for o in owners}
 
 
 def test_markers_are_migrated_and_restored(path: Path) -> None:

@@ -166,7 +166,7 @@ def _schema_error(field: str, found: object) -> FieldError:
         "zoneDeletionPolicy": "Delete or Retain",
         "sameNameZonePolicy": "Allow or Deny",
         "tags": f"a map of at most {MAX_TAGS} tags with string values",
-        "ownership": "mode Disabled, or mode Snapshot with an ownerID of printable text without commas",
+        "ownership": "mode Disabled, or mode Snapshot with an ownerID of up to 63 printable characters other than ',' and '='",
     }
     name = field.partition(".")[0]
     known = name in allowed

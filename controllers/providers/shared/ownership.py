@@ -18,13 +18,12 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.shared.context import DOMAIN_INDEX, SharedInformers
 from kube.objects import ObjectKey
 from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
-from ownership.naming import OwnerID, parse_owner_id
+from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
 from ownership.policy import Decision
 from zonemodel.model import Model
 
-MAX_OWNER_CHARS: Final = 100
-OWNER_PATTERN: Final = "^[ -+\\--~]+$"
-"""Printable ASCII except the comma, which is the separator in ownership markers."""
+OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
+"""Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
 
 
 _HAS_OWNERSHIP: Final = "has(self.spec.parameters) && has(self.spec.parameters.ownership)"
@@ -66,7 +65,7 @@ class OwnershipParameter(Model):
         Field(
             alias="ownerID",
             description="Owner name, unique among the zone's writers. Required when mode is Snapshot.",
-            json_schema_extra={"pattern": OWNER_PATTERN, "maxLength": MAX_OWNER_CHARS},
+            json_schema_extra={"pattern": OWNER_PATTERN, "maxLength": MAX_OWNER_OCTETS},
         ),
     ] = None
 
@@ -85,7 +84,7 @@ class OwnershipParameter(Model):
         if not self.owner_id:
             return "ownerID: is required when mode is Snapshot"
         try:
-            parse_owner_id(self.owner_id)
+            parse_writer_id(self.owner_id)
         except FormatError as error:
             return f"ownerID: {error}"
         return ""

@@ -76,7 +76,7 @@ class OwnershipRegistry:
             added |= to_add
             removed |= to_remove
             results.append(plan)
-        if not added and not removed:
+        if not added and not removed and not view.state.needs_split(self.owner):
             return results
         try:
             await Publisher(self.backend, self.owner).update(added, removed)

@@ -31,7 +31,7 @@ from kube.objects import ObjectKey
 from ownership.entry import Entry
 from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
-from ownership.naming import PAGE_LABEL, OwnerID, is_ownership_name, owner_hash, owner_state_name
+from ownership.naming import Layout, OwnerID, is_ownership_name, owner_hash, owner_state_name, state_hash
 from ownership.policy import ALLOW, Decision, EntryDiff, Members, Outcome, RecordSetPolicy
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
@@ -54,9 +54,10 @@ class EntryChanges:
     removed: Mapping[ObjectKey, frozenset[Entry]] = field(default_factory=dict)
     errors: Mapping[ObjectKey, FormatError] = field(default_factory=dict)
     """RecordSets that the ownership format cannot represent."""
+    needs_split: bool = False
 
     def __bool__(self) -> bool:
-        return bool(self.added or self.removed)
+        return bool(self.added or self.removed or self.needs_split)
 
 
 @dataclass(slots=True)
@@ -142,7 +143,7 @@ class OwnershipRegistry:
                 added[key] = to_add
             if to_remove:
                 removed[key] = to_remove
-        return EntryChanges(added, removed, errors)
+        return EntryChanges(added, removed, errors, view.state.needs_split(self.owner))
 
     def _policy(self, plan: ItemPlan, view: ZoneOwnership) -> RecordSetPolicy:
         key, deleting = plan.item.record_key, plan.item.source.deletion_requested
@@ -187,7 +188,8 @@ class OwnershipRegistry:
 async def delete_ownership_records(client: Route53Api, zone_id: str, zone: Fqdn, owner: OwnerID) -> None:
     """Delete an owner's ownership records if only they and the apex NS and SOA remain. Raises Route53Error."""
     observed = await client.list_records(zone_id)
-    own = sorted(_ownership_keys(zone, owner, observed))
+    # Manifests go first, so an interruption leaves none whose pages are missing.
+    own = sorted(_ownership_keys(zone, owner, observed), key=lambda key: state_hash(Fqdn(key.name), zone) is None)
     if any(key not in own and not (key.name == zone and key.type in _APEX_TYPES) for key in observed):
         return
     for key in own:
@@ -195,9 +197,10 @@ async def delete_ownership_records(client: Route53Api, zone_id: str, zone: Fqdn,
 
 
 def _ownership_keys(zone: Fqdn, owner: OwnerID, observed: Iterable[RecordKey]) -> Iterable[RecordKey]:
-    state, pages = owner_state_name(zone, owner), f"{PAGE_LABEL}.{owner_hash(owner)}."
+    states = {owner_state_name(zone, owner, layout) for layout in Layout}
+    pages = tuple(f"{layout.page_label}.{owner_hash(owner)}." for layout in Layout)
     for key in observed:
-        if key.type == "TXT" and (key.name == state or (key.name.startswith(pages) and key.name.endswith(f".{zone}"))):
+        if key.type == "TXT" and (key.name in states or (key.name.startswith(pages) and key.name.endswith(f".{zone}"))):
             yield key
 
 
