@@ -24,15 +24,18 @@ from cli.dns_client import (
     send_query,
     transfer_zone,
 )
-from cli.migrate.plan import Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
-from cli.zone.builder import ImportTarget, parse_object_name, parse_provider_ref, zone_object_name
+from cli.migrate.plan import REGISTRY_TYPES, Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
+from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
+from cli.zone.command import SourceFlags
 from cli.zone.manifests import ManifestFormat, dump_manifests
+from cli.zone.sources import SourceZone
 from controllers.api.meta import NamespacedRef
+from ownership.errors import BackendError
 from zonemodel.name import Fqdn, to_wire, validate_domain_name
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text, read_zone_file
 
-QUERIED_TYPES: Final = (dns.rdatatype.A, dns.rdatatype.AAAA, dns.rdatatype.CNAME, dns.rdatatype.MX, dns.rdatatype.NS)
+QUERIED_TYPES: Final = tuple(dns.rdatatype.RdataType(each.code) for each in REGISTRY_TYPES)
 
 
 def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, timeout_s: float) -> ZoneData:
@@ -69,7 +72,8 @@ EXIT_SKIPPED: Final = 3
 ROUTE53_PROVIDER: Final = "route53.dns.appthrust.io/v1alpha1"
 _HELP: Final = (
     "Generate manifests that adopt the records listed in the external-dns TXT registry.\n\n"
-    "Reads the zone from --zone-file, by zone transfer from --server, or by querying --server for each --name. The command "
+    "Reads the zone from --route53, --cloudflare or --zone-file, by zone transfer from --server, "
+    "or by querying --server for each --name. The command "
     "changes nothing: review the manifests, then apply them. Unmanaged records and the registry records are not adopted.\n\n"
     "Exit codes: 0 success; 1 the zone cannot be read; 2 usage error; 3 some records were skipped (see standard error)."
 )
@@ -89,6 +93,10 @@ def _group() -> None:
 def external_dns_command(
     zone: Annotated[str, typer.Option(help="Domain name of the zone.", metavar="DOMAIN")],
     plan: Annotated[bool, typer.Option("--plan", help="Print the migration plan. Required.")] = False,
+    route53: Annotated[str | None, typer.Option(help="Read and adopt this Route 53 zone.", metavar="ZONE_ID")] = None,
+    cloudflare: Annotated[
+        str | None, typer.Option(help="Read and adopt this Cloudflare zone.", metavar="ZONE_ID")
+    ] = None,
     zone_file: Annotated[Path | None, typer.Option(help="Read the zone from this zone file.", metavar="FILE")] = None,
     server: Annotated[
         str | None,
@@ -114,10 +122,23 @@ def external_dns_command(
     ] = "",
     leave_to_sources: Annotated[
         bool,
-        typer.Option("--leave-to-sources", help="Skip records that were created for a Service or HTTPRoute."),
+        typer.Option(
+            "--leave-to-sources", help="Grant names to their workloads' namespaces instead of copying records."
+        ),
     ] = False,
-    provider: Annotated[str, typer.Option(help="Provider and version.", metavar="NAME/VERSION")] = ROUTE53_PROVIDER,
-    zone_class: Annotated[str, typer.Option(help="Name of the ZoneClass to reference.")] = "route53",
+    gateway_namespace: Annotated[
+        list[str] | None, typer.Option(help="Also grant the names of routes to this namespace. Repeatable.")
+    ] = None,
+    apex_namespace: Annotated[str | None, typer.Option(help="Grant the zone apex to this namespace.")] = None,
+    provider: Annotated[
+        str | None,
+        typer.Option(
+            help="Provider and version. Default: Route 53, or Cloudflare with --cloudflare.", metavar="NAME/VERSION"
+        ),
+    ] = None,
+    zone_class: Annotated[
+        str | None, typer.Option(help="Name of the ZoneClass. Default: route53, or cloudflare with --cloudflare.")
+    ] = None,
     adopt_zone: Annotated[
         str | None, typer.Option(help="Provider ID of the existing zone to adopt.", metavar="ID")
     ] = None,
@@ -129,20 +150,36 @@ def external_dns_command(
 ) -> None:
     if not plan:
         raise typer.BadParameter("this flag is required; the command only prints a plan", param_hint="--plan")
-    domain = _parse_domain(zone)
+    if sum(map(bool, (route53, cloudflare, server, zone_file))) != 1:
+        raise typer.BadParameter("specify exactly one of --route53, --cloudflare, --server and --zone-file")
+    if gateway_namespace and not leave_to_sources:
+        raise typer.BadParameter("requires --leave-to-sources", param_hint="--gateway-namespace")
+    if names and not server:
+        raise typer.BadParameter("requires --server", param_hint="--name")
+    domain, cloud = _parse_domain(zone), "cloudflare" if cloudflare else "route53"
     affix = Affix(txt_prefix.lower(), txt_suffix.lower(), txt_wildcard.lower())
     target = ImportTarget(
         parse_object_name(zone_name or zone_object_name(domain), "--zone-name"),
         namespace,
-        NamespacedRef(name=parse_object_name(zone_class, "--zone-class")),
-        parse_provider_ref(provider, ROUTE53_PROVIDER),
+        NamespacedRef(name=parse_object_name(zone_class or cloud, "--zone-class")),
+        parse_provider_ref(provider or f"{cloud}.dns.appthrust.io/v1alpha1", ROUTE53_PROVIDER),
+    )
+    options = MigrationOptions(
+        target, affix, owner_id, leave_to_sources, adopt_zone, gateway_namespace or (), apex_namespace
     )
     try:
-        data = _read_zone(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
-    except (ZoneFileError, QueryError, OSError) as error:
+        if route53 or cloudflare:
+            source = SourceFlags(route53=route53, cloudflare=cloudflare).read()
+        else:
+            source = SourceZone.from_zone(
+                _read_zone(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
+            )
+        if source.origin != to_wire(domain):
+            raise typer.BadParameter(f"zone {route53 or cloudflare} has another domain name", param_hint="--zone")
+        found = plan_migration(source, options)
+    except (ZoneFileError, ZoneImportError, QueryError, BackendError, OSError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(EXIT_ERROR) from error
-    found = plan_migration(data, MigrationOptions(target, affix, owner_id, leave_to_sources, adopt_zone))
     _print_summary(found)
     typer.echo(dump_manifests(found.manifests, output_format), nl=False)
     raise typer.Exit(EXIT_SKIPPED if found.warnings else 0)
@@ -158,8 +195,6 @@ def _read_zone(
     tsig_keys: Path | None,
     tsig_key: str | None,
 ) -> ZoneData:
-    if (zone_file is None) is (server is None):
-        raise typer.BadParameter("specify exactly one of these flags", param_hint="--server, --zone-file")
     if zone_file is not None:
         return read_zone_file(zone_file, domain)
     found = resolve_server(str(server), Transport.TCP)
@@ -174,7 +209,7 @@ def _read_zone(
 
 
 def _print_summary(plan: MigrationPlan) -> None:
-    for warning in plan.warnings:
+    for warning in (*plan.notes, *plan.warnings):
         typer.echo(warning, err=True)
     typer.echo(
         f"{plan.domain}: external-dns manages {plan.owned} record sets, {len(plan.manifests) - 1} included in the plan; "

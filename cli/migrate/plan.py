@@ -7,23 +7,28 @@ Encrypted entries are not recognized.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, Final
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Final
 
-from cli.zone.builder import ImportTarget, Manifest, build_record_set
+from cli.zone.builder import ImportTarget, Manifest
+from cli.zone.importer import import_zone
+from cli.zone.sources import ADDRESS_TYPES, SourceZone
 from controllers.api.endpoint import ADOPTION_ANNOTATION
-from controllers.api.group import API_VERSION
+from controllers.core.pattern import MAX_PATTERN_CHARS
+from controllers.core.webhook.claims import validate_grants
 from controllers.registry import REGISTRATIONS
 from zonemodel.field import Field
-from zonemodel.name import Fqdn, OwnerName, relative_to
-from zonemodel.records import TYPES_BY_CODE, RecordType, decode_body, validate_body, validate_owner_field
-from zonemodel.records.model import NotTextError, ToggleState, name_text
-from zonemodel.rrset import RRset, ZoneData
+from zonemodel.name import APEX, Fqdn
+from zonemodel.records import TYPES_BY_CODE, RecordType
+from zonemodel.records.model import NotTextError, name_text
 
 HERITAGE: Final = "heritage=external-dns"
 TYPE_TEMPLATE: Final = "%{record_type}"
-REGISTRY_TYPES: Final = (RecordType.AAAA, RecordType.A, RecordType.CNAME, RecordType.NS, RecordType.MX)
+REGISTRY_TYPES: Final = tuple(map(RecordType, ("AAAA", "A", "CNAME", "NS", "MX", "PTR", "SRV", "NAPTR", "TXT")))
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,16 +118,23 @@ def _restore_wildcard(name: str, affix: Affix) -> str:
 
 
 _PROVIDERS: Final = {provider.binding.provider_name: provider for provider in REGISTRATIONS}
-ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
-SOURCE_PREFIXES: Final = ("service/", "httproute/")
+_HOST_TYPES: Final = (*ADDRESS_TYPES, RecordType.CNAME)
+_ROUTE_KINDS: Final = ("httproute", "grpcroute", "tlsroute")
+_SOURCE_KINDS: Final = ("service", "ingress", "crd", *_ROUTE_KINDS)
+
+_Key = tuple[str, RecordType]
 
 
 @dataclass(frozen=True, slots=True)
 class MigrationOptions:
     """Migration settings.
 
-    `owner_id` selects one external-dns instance. `leave_to_sources` skips records created for a Service or
-    HTTPRoute. `zone_adoption` is the provider's ID for the existing zone.
+    Attributes:
+        owner_id: Selects one external-dns instance.
+        leave_to_sources: Grant names to the namespaces of their sources instead of generating RecordSets.
+        zone_adoption: The provider's ID for the existing zone.
+        gateway_namespaces: Also receive the names of routes, because the registry does not name their Gateways.
+        apex_namespace: Receives the apex, whose registry entry would by default be outside the zone.
     """
 
     target: ImportTarget
@@ -130,131 +142,154 @@ class MigrationOptions:
     owner_id: str | None = None
     leave_to_sources: bool = False
     zone_adoption: str | None = None
+    gateway_namespaces: Collection[str] = ()
+    apex_namespace: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class MigrationPlan:
-    """The generated manifests, with a warning for each skipped record set."""
+    """The generated manifests. `warnings` need the user's attention, and `notes` do not."""
 
     domain: Fqdn
     manifests: tuple[Manifest, ...]
     warnings: tuple[str, ...]
+    notes: tuple[str, ...]
     owned: int
     untouched: int
 
 
-def plan_migration(zone: ZoneData, options: MigrationOptions) -> MigrationPlan:
-    """Build adoption manifests for the record sets that external-dns manages."""
+def plan_migration(zone: SourceZone, options: MigrationOptions) -> MigrationPlan:
+    """Build adoption manifests for the record sets that external-dns manages. Raises ZoneImportError."""
     domain = Fqdn(name_text(zone.origin))
     rrsets = {
         (name_text(each.owner), TYPES_BY_CODE[each.rdtype]): each
         for each in zone.rrsets
         if each.rdtype in TYPES_BY_CODE
     }
+    aliases = {(name_text(each.owner), each.type): each for each in zone.aliases}
+    existing = rrsets.keys() | aliases.keys()
     entries = [
-        each for each in parse_entries(_txt_values(rrsets), options.affix) if options.owner_id in (None, each.owner)
+        each for each in parse_entries(_txt_values(zone), options.affix) if options.owner_id in (None, each.owner)
     ]
     warnings: list[str] = []
-    manifests: list[Manifest] = [_zone_manifest(domain, options)]
-    owned = dict(_find_owned(entries, rrsets, warnings))
-    for (name, record_type), entry in sorted(owned.items()):
-        if options.leave_to_sources and entry.resource.startswith(SOURCE_PREFIXES):
-            warnings.append(f"{name} {record_type}: skipped; published from {entry.resource}")
-            continue
-        manifest = _build_record_set(domain, name, record_type, rrsets[name, record_type], entry, options)
-        if isinstance(manifest, str):
-            warnings.append(f"{name} {record_type}: {manifest}")
-        else:
-            manifests.append(manifest)
-    registry = {(each.txt_name, RecordType.TXT) for each in entries}
-    untouched = len(set(rrsets) - set(owned) - registry)
-    return MigrationPlan(domain, tuple(manifests), tuple(warnings), len(owned), untouched)
+    owned = dict(_find_owned(entries, existing, warnings))
+    left = {key: entry for key, entry in sorted(owned.items()) if _is_left_to_source(key, entry, options)}
+    notes = [f"{name} {kind}: skipped; published from {entry.resource}" for (name, kind), entry in left.items()]
+    if not options.apex_namespace and {(domain, kind) for kind in ADDRESS_TYPES} & (existing - owned.keys()):
+        notes.append(f"{domain}: the apex has no registry entry; if a workload publishes it, pass --apex-namespace")
+    # Copying the addresses that an alias resolves to would pin them.
+    flattened = {
+        name
+        for (name, kind), entry in owned.items()
+        if entry.type is RecordType.CNAME and (name, kind) in rrsets and kind in ADDRESS_TYPES
+    }
+    static = sorted(owned.keys() - left.keys())
+    warnings += (
+        f"{name} CNAME: this is an alias record, and its target cannot be read from DNS; use --route53"
+        for name in sorted(flattened.intersection(name for name, _ in static))
+    )
+    static = [(name, kind) for name, kind in static if name not in flattened or kind not in ADDRESS_TYPES]
+    selected = replace(
+        zone,
+        rrsets=[rrsets[key] for key in static if key in rrsets],
+        aliases=[aliases[key] for key in static if key in aliases],
+    )
+    result = import_zone(selected, options.target)
+    warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.skipped)
+    warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.changed)
+    _add_adoption(result.manifests, options)
+    if grants := _build_grants(domain, left, options):
+        result.manifests[0]["spec"]["allowedRecordSets"] = grants
+        errors = validate_grants(Field("spec.allowedRecordSets", grants))
+        warnings += (f"{error}; combine the grants before you apply the Zone" for error in errors)
+    for manifest in result.record_sets:
+        name = f"{manifest['spec']['name']}.{domain}".removeprefix(f"{APEX}.")
+        entry = owned.get((name, RecordType(manifest["spec"]["type"])))
+        manifest["metadata"]["annotations"] = {"dns.appthrust.io/description": _description(entry)}
+    untouched = len(existing - owned.keys() - {(each.txt_name, RecordType.TXT) for each in entries})
+    return MigrationPlan(domain, result.manifests, tuple(warnings), (*notes, *result.warnings), len(owned), untouched)
 
 
-def _txt_values(rrsets: Mapping[tuple[str, RecordType], RRset]) -> Iterator[tuple[str, str]]:
-    for (name, record_type), each in rrsets.items():
-        if record_type is not RecordType.TXT:
-            continue
-        for rdata in each.rdatas:
-            try:
-                yield name, record_type.model.from_rdata(rdata)
-            except NotTextError:
-                continue  # Binary data cannot be a registry entry.
+def _txt_values(zone: SourceZone) -> Iterator[tuple[str, str]]:
+    for each in zone.rrsets:
+        for rdata in each.rdatas if each.rdtype == RecordType.TXT.code else ():
+            with suppress(NotTextError):  # Binary data cannot be a registry entry.
+                yield name_text(each.owner), RecordType.TXT.model.from_rdata(rdata)
 
 
 def _find_owned(
-    entries: Sequence[RegistryEntry], rrsets: Mapping[tuple[str, RecordType], RRset], warnings: list[str]
-) -> Iterator[tuple[tuple[str, RecordType], RegistryEntry]]:
-    """Match entries to record sets. A Route 53 alias is registered as a CNAME but resolves to addresses."""
-    for entry in entries:
-        kinds = (entry.type,) if entry.type is not None else (*ADDRESS_TYPES, RecordType.CNAME)
-        found = [kind for kind in kinds if (entry.name, kind) in rrsets]
-        at_txt_name = [kind for kind in (*ADDRESS_TYPES, RecordType.CNAME) if (entry.txt_name, kind) in rrsets]
-        if not found and at_txt_name:  # A legacy entry whose name happens to start with a type prefix.
-            yield from (((entry.txt_name, kind), entry) for kind in at_txt_name)
-            continue
-        if not found and entry.type is RecordType.CNAME and any((entry.name, kind) in rrsets for kind in ADDRESS_TYPES):
-            warnings.append(
-                f"{entry.name} CNAME: this is an alias record, and its target cannot be read from DNS; "
-                f"publish it from {entry.resource or 'its source object'} instead"
-            )
-        elif not found:
+    entries: Iterable[RegistryEntry], existing: Collection[_Key], warnings: list[str]
+) -> Iterator[tuple[_Key, RegistryEntry]]:
+    """Match entries to record sets. Typed entries come last, so that they override legacy ones."""
+    for entry in sorted(entries, key=lambda each: each.type is not None):
+        # An alias is registered as a CNAME.
+        kinds = _HOST_TYPES if entry.type is None or entry.type is RecordType.CNAME else (entry.type,)
+        found = [(entry.name, kind) for kind in kinds if (entry.name, kind) in existing]
+        # The name of a legacy entry may happen to start with a type prefix.
+        legacy = [(entry.txt_name, kind) for kind in _HOST_TYPES if (entry.txt_name, kind) in existing]
+        if not found and not legacy:
             warnings.append(
                 f"{entry.name} {entry.type or 'records'}: the registry entry at {entry.txt_name} has no matching record set"
             )
-        yield from (((entry.name, kind), entry) for kind in found)
+        yield from ((key, entry if found else replace(entry, type=None)) for key in found or legacy)
 
 
-def _build_record_set(
-    domain: Fqdn, name: str, record_type: RecordType, rrset: RRset, entry: RegistryEntry, options: MigrationOptions
-) -> Manifest | str:
-    """Return the RecordSet manifest, or the reason for skipping the record set."""
-    owner = relative_to(Fqdn(name), domain)
-    if owner is None:
-        return "the name is outside the zone"
-    if rrset.ttl_s == 0:
-        return "TTL must be between 1 and 2147483647 seconds, got 0"
-    try:
-        fields = decode_body(record_type, rrset.rdatas)
-    except NotTextError as error:
-        return str(error)
-    if problem := _validate_record_set(owner, record_type, fields):
-        return problem
-    manifest = build_record_set(owner, record_type, {"ttl": rrset.ttl_s, record_type.field: fields}, options.target)
-    provider = _PROVIDERS.get(options.target.provider.name)
-    if provider and provider.record_adoption:
-        manifest["spec"]["adoption"] = dict(provider.record_adoption)
-    manifest["metadata"]["annotations"] = {"dns.appthrust.io/description": _description(entry)}
-    return manifest
-
-
-def _description(entry: RegistryEntry) -> str:
-    source = f" for {entry.resource}" if entry.resource else ""
-    return f"previously managed by external-dns, owner {entry.owner or 'unknown'}{source}"
-
-
-def _validate_record_set(owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any]) -> str | None:
-    spec = Field("spec", {"type": record_type.value, "name": owner, record_type.field: fields})
-    validators: tuple[Callable[[], Any], ...] = (
-        lambda: validate_owner_field(spec.child("name")),
-        lambda: validate_body(spec, lambda validation: ToggleState.ON),
+def _is_left_to_source(key: _Key, entry: RegistryEntry, options: MigrationOptions) -> bool:
+    kind, *path = entry.resource.split("/")
+    return (
+        options.leave_to_sources
+        and kind in _SOURCE_KINDS
+        and len(path) == 2
+        and (key[1] in _HOST_TYPES or kind == "crd")
     )
-    return next((str(problem) for validator in validators for problem in validator()), None)
 
 
-def _zone_manifest(domain: Fqdn, options: MigrationOptions) -> Manifest:
-    target = options.target
-    spec: dict[str, Any] = {
-        "domainName": domain,
-        "zoneClassRef": target.zone_class.dump(),
-        "provider": target.provider.dump(),
-    }
-    provider = _PROVIDERS.get(target.provider.name)
+def _build_grants(domain: Fqdn, records: Mapping[_Key, RegistryEntry], options: MigrationOptions) -> list[Manifest]:
+    """Grant each namespace exactly the names that it publishes. A host may change between addresses and a CNAME."""
+    names: dict[str, dict[tuple[RecordType, ...], set[str]]] = defaultdict(lambda: defaultdict(set))
+    if options.apex_namespace:
+        names[options.apex_namespace][_HOST_TYPES].add(APEX)
+    for (name, record_type), entry in records.items():
+        kind, namespace, _ = entry.resource.split("/")
+        types = _HOST_TYPES if record_type in _HOST_TYPES else (record_type,)
+        for each in (namespace, *(options.gateway_namespaces if kind in _ROUTE_KINDS else ())):
+            names[each][types].add(APEX if name == domain else name.removesuffix(f".{domain}"))
+    return [
+        {
+            "namespaces": {"selector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}},
+            "records": [
+                {"name": {"pattern": pattern}, "types": [each.value for each in types]}
+                for types, owners in names[namespace].items()
+                for pattern in _patterns(owners)
+            ],
+        }
+        for namespace in sorted(names)
+        if namespace != options.target.namespace
+    ]
+
+
+def _patterns(names: Iterable[str]) -> list[str]:
+    patterns: list[str] = []
+    for literal in (re.escape(name).replace(r"\-", "-") for name in sorted(names)):
+        if patterns and len(patterns[-1]) + len(literal) < MAX_PATTERN_CHARS:
+            patterns[-1] += f"|{literal}"
+        else:
+            patterns.append(literal)
+    return patterns
+
+
+def _description(entry: RegistryEntry | None) -> str:
+    owner = f", owner {entry.owner}" if entry and entry.owner else ""
+    source = f" for {entry.resource}" if entry and entry.resource else ""
+    return f"previously managed by external-dns{owner}{source}"
+
+
+def _add_adoption(manifests: Iterable[Manifest], options: MigrationOptions) -> None:
+    zone, *record_sets = manifests
+    provider = _PROVIDERS.get(options.target.provider.name)
     if provider and provider.zone_adoption_key and options.zone_adoption is not None:
-        spec["adoption"] = {provider.zone_adoption_key: options.zone_adoption}
-    metadata: dict[str, Any] = {"name": target.zone_name}
-    if target.namespace is not None:
-        metadata["namespace"] = target.namespace
+        zone["spec"]["adoption"] = {provider.zone_adoption_key: options.zone_adoption}
     if provider and provider.record_adoption:
-        metadata["annotations"] = {ADOPTION_ANNOTATION: "enabled"}
-    return {"apiVersion": API_VERSION, "kind": "Zone", "metadata": metadata, "spec": spec}
+        zone["metadata"]["annotations"] = {ADOPTION_ANNOTATION: "enabled"}
+        for each in record_sets:
+            each["spec"]["adoption"] = dict(provider.record_adoption)

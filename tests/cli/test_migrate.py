@@ -89,15 +89,34 @@ def test_skipped_records_are_reported_with_reasons(zone_file: str) -> None:
     assert result.exit_code == 3
     assert "alias.example.com CNAME: this is an alias record" in result.stderr
     assert "gone.example.com A: the registry entry at a-gone.example.com has no matching record set" in result.stderr
-    assert "5 others are not affected" in result.stderr
+    assert "4 others are not affected" in result.stderr
 
 
 def test_owner_id_and_leave_to_sources_filter_the_plan(zone_file: str) -> None:
     found = record_sets(run("--plan", "--zone-file", zone_file, "--txt-owner-id", "other"))
     assert set(found) == {("a-team", "A")}
     result = run("--plan", "--zone-file", zone_file, "--leave-to-sources")
-    assert set(record_sets(result)) == {("shop", "CNAME")}
+    assert set(record_sets(result)) == set()
     assert "www.example.com A: skipped; published from service/default/www" in result.stderr
+
+
+def test_namespaces_are_granted_exactly_their_names(zone_file: str) -> None:
+    resources = {f"host-{number}.team": "ingress/team/web" for number in range(60)}
+    resources |= {"*.apps": "httproute/shop/web", "own": "service/dns/web", "node": "node/one"}
+    lines = (f'{name} A 192.0.2.1\na-{name} TXT "{REGISTRY}={each}"\n' for name, each in resources.items())
+    Path(zone_file).write_text(ZONE.partition("www A")[0] + "".join(lines), encoding="ascii")
+    flags = ("--leave-to-sources", "-n", "dns", "--gateway-namespace", "edge", "--apex-namespace", "shop")
+    result = run("--plan", "--zone-file", zone_file, *flags)
+    assert (result.exit_code, set(record_sets(result))) == (0, {("node", "A")})
+    granted = {
+        grant["namespaces"]["selector"]["matchLabels"]["kubernetes.io/metadata.name"]: {
+            name
+            for name in (*resources, "@", "x.apps", "host-1xteam")
+            if any(re.fullmatch(each["name"]["pattern"], name) for each in grant["records"])
+        }
+        for grant in next(yaml.safe_load_all(result.stdout))["spec"]["allowedRecordSets"]
+    }
+    assert granted == {"edge": {"*.apps"}, "shop": {"*.apps", "@"}, "team": set(list(resources)[:60])}
 
 
 def test_hosted_provider_manifests_have_no_adoption(zone_file: str) -> None:
