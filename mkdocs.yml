@@ -72,6 +72,6 @@ nav:
 - Development:
   - development/writing-a-provider.md
   - development/real-kubernetes.md
-  - development/compiled-zone.md
+  - development/zone-store.md
   - development/performance-notes.md
   - Design decisions: adr/README.md

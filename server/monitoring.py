@@ -106,7 +106,7 @@ class ServerCollector(Collector):
         yield from collect_transfer_metrics(self._server.transfers)
         server = self._server
         yield GaugeMetricFamily("dns_api_server_tcp_open", "Open TCP connections.", value=server.counters.tcp_open)
-        yield GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", value=len(server.catalog.tables))
+        yield GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", value=len(server.catalog.apexes))
         if (age_s := server.snapshot_age_s()) is not None:
             yield GaugeMetricFamily(
                 "dns_api_server_snapshot_age_seconds",
@@ -128,7 +128,7 @@ class ServerCollector(Collector):
     def _question_metrics(self) -> Iterator[Metric]:
         catalog = self._server.catalog
         catalog.sync_counters()
-        query_counts = {table.apex: table.query_counts for table in catalog.tables.values()}
+        query_counts = catalog.query_counts
         by_type = CounterMetricFamily("dns_api_server_questions_by_type", "Queries by QTYPE.", labels=("type",))
         for kind, *numbers in zip(_TYPES, catalog.out_of_zone_counts, *query_counts.values(), strict=True):
             if number := sum(numbers):
@@ -287,7 +287,7 @@ class HealthServer:
         server = self._server
         body = {
             "ready": server.is_ready,
-            "zones": len(server.catalog.tables),
+            "zones": len(server.catalog.apexes),
             "ageSeconds": _round_age(server.snapshot_age_s()),
             "brokenFiles": {str(file.path): reason for file, reason in server.zone_files.broken.items()},
             "message": readiness_message(server),
@@ -304,7 +304,7 @@ def readiness_message(server: ServerState) -> str:
         return "stopping"
     broken = len(server.zone_files.broken)
     hint = f"; {pluralize(broken, 'master file')} failed to reload" if broken else ""
-    return _format_serving_status(len(server.catalog.tables), server.snapshot_age_s()) + hint
+    return _format_serving_status(len(server.catalog.apexes), server.snapshot_age_s()) + hint
 
 
 def _format_serving_status(zones: int, age_s: float | None) -> str:

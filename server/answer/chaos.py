@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from server.protocol.address import LOOPBACK, NetworkSet
-from server.zone.table import AUTHORITATIVE, Answer, encode_headers
+from server.zone.encode import AUTHORITATIVE, Answer, encode_headers
 from zonemodel import rdtype
 from zonemodel.name import WireName, to_wire
 

@@ -1,4 +1,4 @@
-"""Assembly of response messages from precompiled answers.
+"""Assembly of response messages from encoded answers.
 
 An oversized response first loses optional RRsets. If it still does not fit, it is sent empty with the TC bit set
 (RFC 2181 section 9).
@@ -8,11 +8,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import IntEnum
-from functools import cache
 from typing import Final
 
 from server.protocol.edns import EdeCode
-from server.zone.table import TRUNCATED, Answer, HeaderVariants, encode_headers
+from server.zone.encode import TRUNCATED, Answer, HeaderVariants, encode_headers
 from zonemodel.name import MAX_LABEL_OCTETS
 
 _EXTENDED_RCODE_OFFSET: Final = 5
@@ -74,8 +73,6 @@ EDNS: Final = 2
 """RD and EDNS are the bits of an index into `HeaderVariants`."""
 
 _NAME_START: Final = 12
-_FIXED_QUERY_BYTES: Final = 16
-"""Size of the header and question, excluding the QNAME."""
 
 
 def encode_opt(payload_bytes: int, *, dnssec_ok: bool = False, extended_rcode: int = 0, options: bytes = b"") -> bytes:
@@ -97,15 +94,12 @@ def max_response_bytes(payload_bytes: int | None, max_bytes: int, *, over_tcp: b
     return min(max(payload_bytes, MAX_NON_EDNS_BYTES), max_bytes)
 
 
-def compose(packet: bytes, end: int, answer: Answer, soa: Answer, variant: int, opt: bytes, limit_bytes: int) -> bytes:
+def compose(packet: bytes, end: int, answer: Answer, variant: int, opt: bytes, limit_bytes: int) -> bytes:
     """Build the response to `packet`, copying its ID and its question, which ends at offset `end`.
 
-    `soa` is the SOA record appended to negative answers. `opt` is empty without EDNS.
+    `opt` is empty without EDNS.
     """
-    length = end - _FIXED_QUERY_BYTES
-    body = answer.body_for(length) if answer.relocation_mask else answer.body
-    if answer.soa:
-        body += soa.body_for(length)
+    body = answer.body
     remaining = limit_bytes - end - len(opt)
     if len(body) <= remaining:
         return packet[:2] + answer.headers[variant] + packet[_NAME_START:end] + body + opt
@@ -138,6 +132,5 @@ def rotate_addresses(reply: bytes, position: int) -> bytes:
     return reply[:first] + reply[middle:end] + reply[first:middle] + reply[end:]
 
 
-@cache
 def _truncated_headers(headers: HeaderVariants) -> HeaderVariants:
     return encode_headers(int.from_bytes(headers[0][:2], "big") | TRUNCATED, 0, 0, 0)

@@ -1,7 +1,4 @@
-"""The slow path, for errors, ANY, DS at an apex, DNAME, DNSSEC, class CHAOS and padding.
-
-It shares `zone.lookup` with the zone compiler, so both paths give the same answers.
-"""
+"""The complete query handler in Python. It is the slow path of the native data plane, and its reference."""
 
 from __future__ import annotations
 
@@ -31,10 +28,10 @@ from server.answer.query import Query, parse_query
 from server.protocol.edns import OptionHandler, has_cookie, padding_for
 from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, DeferredReply, Question, Reply, Transport, opcode
 from server.zone.catalog import Catalog
-from server.zone.compile import NODATA_ANSWER, Zone
-from server.zone.encode import encode_reply
+from server.zone.compile import Zone
+from server.zone.dnssec import DnssecProofs
+from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
 from server.zone.lookup import SERVICE_TARGET_OFFSETS, resolve
-from server.zone.table import TRUNCATED, Answer, encode_headers
 from zonemodel import rdtype
 from zonemodel.rrset import RRset
 
@@ -75,7 +72,6 @@ _MAX_INLINE_OCTETS: Final = 4096
 """Larger TCP answers can take a thousand lookups, so they are computed in a thread."""
 
 _NOERROR: Final = ErrorResponse(Rcode.NOERROR)
-_DNSSEC_TYPES: Final = frozenset({rdtype.RRSIG, rdtype.NSEC})
 
 
 class Responder:
@@ -114,7 +110,7 @@ class Responder:
             return None
         if has_cookie(query.request_options):
             return self._reject(query, query.question, BADCOOKIE)
-        return self._compose(query, query.question, Answer(encode_headers(TRUNCATED, 0, 0, 0), b""), NODATA_ANSWER)
+        return self._compose(query, query.question, Answer(encode_headers(TRUNCATED, 0, 0, 0), b""))
 
     def has_valid_cookie(self, packet: bytes, client: str) -> bool:
         """Return whether the query has a server cookie that was issued to the client's address."""
@@ -122,14 +118,10 @@ class Responder:
         return not query.malformed and self._policy.options.has_valid_cookie(query.request_options, client)
 
     def _answer(self, query: Query, question: Question) -> bytes | DeferredReply:
-        apex = self._catalog.find(question.name)
-        if apex == question.name and question.qtype == rdtype.DS and len(apex) > 1:
-            apex = self._catalog.find(apex[apex[0] + 1 :]) or apex  # DS is in the parent (RFC 4035 section 3.1.4.1)
-        qtype = question.qtype.to_bytes(2, "big")
+        apex = self._catalog.find(question.name, question.qtype)
+        self._catalog.count_query(apex, question.qtype)
         if apex is None:
-            self._catalog.count_out_of_zone(qtype)
             return self._reject(query, question, NOT_AUTHORITATIVE if self._catalog.complete else NOT_READY)
-        self._catalog.tables[apex].query_counts[rdtype.QTYPE_INDEX.get(qtype, rdtype.OTHER_QTYPE_INDEX)] += 1
         zone = self._catalog.zones.get(apex)
         if zone is None:
             return self._reject(query, question, NOT_READY)
@@ -137,31 +129,32 @@ class Responder:
         if query.transport:
             answer = compute(_MAX_INLINE_OCTETS)
             if len(answer.body) > _MAX_INLINE_OCTETS:
-                return DeferredReply(lambda: self._compose(query, question, compute(max_octets), zone.table.soa))
+                return DeferredReply(lambda: self._compose(query, question, compute(max_octets)))
         else:
             answer = compute(max_octets)
-        return self._compose(query, question, answer, zone.table.soa)
+        return self._compose(query, question, answer)
 
     def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
         """Compute the answer, stopping early once it exceeds `max_octets`."""
-        is_in_other_zone = self._catalog.nested_zone_predicate(zone.index.origin)
-        reply = resolve(zone.index, question.name, question.qtype, is_in_other_zone, max_octets)
+        index, find = zone.index, self._catalog.find
+        reply = resolve(index, question.name, question.qtype, lambda *target: find(*target) != index.origin, max_octets)
         if question.qtype == rdtype.ANY and reply.final_rrsets and not query.transport:
-            reply.answer = [min(reply.answer, key=_any_sort_key)]  # One RRset is enough (RFC 8482 section 4.1).
+            chosen = min(reply.final_rrsets.values(), key=_any_sort_key)  # One RRset is enough (RFC 8482 section 4.1).
+            reply.answer = [rrset for rrset in reply.answer if rrset.rdtype == chosen.rdtype]
         if self._policy.minimal_responses and question.qtype in SERVICE_TARGET_OFFSETS and not reply.authority:
             reply.additional.clear()
-        if zone.proofs is not None and query.edns is not None and query.edns.dnssec_ok:
-            zone.proofs.add_to(reply)
-        return encode_reply(reply, question.name, question.name, exact=True, max_octets=max_octets)
+        if query.edns is not None and query.edns.dnssec_ok and (proofs := DnssecProofs.from_index(index)):
+            proofs.add_to(reply)
+        return encode_reply(reply, question.name, max_octets)
 
     def _answer_chaos(self, query: Query, question: Question) -> bytes:
         answer = self._policy.chaos.answer(question.name, question.qtype, query.client)
         if answer is None:
             return self._reject(query, question, PROHIBITED)
-        return self._compose(query, question, answer, NODATA_ANSWER)
+        return self._compose(query, question, answer)
 
     def _reject(self, query: Query, question: Question, error: ErrorResponse) -> bytes:
-        return self._compose(query, question, error.to_answer(opcode(query.packet)), NODATA_ANSWER, error)
+        return self._compose(query, question, error.to_answer(opcode(query.packet)), error)
 
     def _reply_without_question(self, query: Query, error: ErrorResponse) -> bytes:
         """Build a response with only a header and OPT. A cookie-only query gets NOERROR (RFC 7873 section 5.4)."""
@@ -174,9 +167,7 @@ class Responder:
         flags = bytes((0x80 | packet[2] & 0x78 | _recursion_desired(packet), error.rcode & 0xF))
         return packet[:2] + flags + bytes(7) + bytes((bool(opt),)) + error.extend_opt(opt)
 
-    def _compose(
-        self, query: Query, question: Question, answer: Answer, soa: Answer, error: ErrorResponse | None = None
-    ) -> bytes:
+    def _compose(self, query: Query, question: Question, answer: Answer, error: ErrorResponse | None = None) -> bytes:
         variant, limit_bytes = _recursion_desired(query.packet), self._limit_bytes(query)
         opt = b""
         if query.edns is not None:
@@ -184,7 +175,7 @@ class Responder:
             opt = encode_opt(self._policy.payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
         if error is not None:
             opt = error.extend_opt(opt)
-        reply = compose(query.packet, question.end, answer, soa, variant, opt, limit_bytes)
+        reply = compose(query.packet, question.end, answer, variant, opt, limit_bytes)
         if self._policy.rotate_addresses:
             reply = rotate_addresses(reply, question.end)
         return _add_padding(reply, len(opt)) if opt and query.padded else reply
@@ -233,8 +224,7 @@ _ERRORS_BY_QTYPE: Final = {
 }
 """Error responses for meta-types, which never appear in a zone."""
 
-COMPUTED_TYPES: Final = frozenset({*_ERRORS_BY_QTYPE, rdtype.ANY, rdtype.RRSIG})
-"""QTYPEs that always take the slow path. RRSIG is included because its records can have different TTLs."""
+META_TYPES: Final = tuple(_ERRORS_BY_QTYPE)
 
 
 def _recursion_desired(packet: bytes) -> int:
@@ -242,7 +232,7 @@ def _recursion_desired(packet: bytes) -> int:
     return packet[2] & RD if opcode(packet) == QUERY else 0
 
 
-def _any_sort_key(rrset: RRset) -> tuple[bool, int, int]:
+def _any_sort_key(rrset: RRset) -> tuple[bool, bool, int, int]:
     """Rank the candidate answers to ANY: non-DNSSEC types first, then the smallest RRset."""
     size = sum(len(rdata) + HEADER_BYTES for rdata in rrset.rdatas)
-    return rrset.rdtype in _DNSSEC_TYPES, size, rrset.rdtype
+    return rrset.rdtype == rdtype.RRSIG, rrset.rdtype == rdtype.NSEC, size, rrset.rdtype

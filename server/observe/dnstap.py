@@ -13,7 +13,7 @@ from typing import Final
 import structlog
 
 from kube.ratelimit import Backoff
-from server.observe.query_log import Exchange
+from server.observe.query_log import Exchange, Observer
 from server.protocol.address import pack_address
 from server.protocol.wire import Transport
 from zonemodel.extras import missing_extra_message
@@ -118,11 +118,11 @@ class DnstapMissingError(Exception):
     """The optional dnstap dependency is not installed."""
 
 
-class DnstapSender:
+class DnstapSender(Observer):
     """A query observer that streams to the collector at `path` through a bounded queue."""
 
     def __init__(self, path: Path, identity: str, version: str) -> None:
-        self.dropped = 0
+        super().__init__(sample_interval=1)
         self.sent = 0
         self._path = path
         self._encoder = DnstapEncoder(identity, version)
@@ -131,7 +131,7 @@ class DnstapSender:
         self._not_empty = asyncio.Event()
         self._sender: FrameSender | None = None
 
-    def observe(self, exchange: Exchange) -> None:
+    def record(self, exchange: Exchange) -> None:
         size_bytes = self._queued_bytes + exchange.size_bytes
         if self._sender is None or len(self._queue) >= _MAX_QUEUED or size_bytes > _MAX_QUEUED_BYTES:
             self.dropped += 1

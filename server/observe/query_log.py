@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import time
+from abc import ABC, abstractmethod
 from collections import deque
 from dataclasses import dataclass, field
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
 import dns.flags
 import dns.rcode
@@ -36,33 +37,41 @@ class Exchange:
         return len(self.query) + (0 if self.reply is None else len(self.reply))
 
 
-class Observer(Protocol):
-    """A hook called for every query. It runs on the query path, so it must be fast and must not raise."""
+class Observer(ABC):
+    """A recorder of one in `sample_interval` queries. It runs on the query path, so it must not block or raise."""
 
-    def observe(self, exchange: Exchange) -> None: ...
+    def __init__(self, sample_interval: int) -> None:
+        self.sample_interval = sample_interval
+        self.dropped = 0
+        self._until_next = 1
+
+    def observe(self, exchange: Exchange) -> None:
+        """Record the exchange if it is sampled."""
+        self._until_next -= 1
+        if not self._until_next:
+            self._until_next = self.sample_interval
+            self.record(exchange)
+
+    @abstractmethod
+    def record(self, exchange: Exchange) -> None:
+        """Queue a sampled exchange, or count it as dropped."""
 
 
 _MAX_QUEUED: Final = 1000
-_BATCH_SIZE: Final = 16
+_BATCH_SIZE: Final = 64
 
 log = structlog.get_logger(__name__)
 
 
-class QueryLog:
+class QueryLog(Observer):
     """An observer that logs one in `sample_interval` queries and drops entries when its queue is full."""
 
     def __init__(self, sample_interval: int) -> None:
-        self.dropped = 0
-        self._sample_interval = sample_interval
-        self._until_next = 1
+        super().__init__(sample_interval)
         self._queue: deque[Exchange] = deque()
         self._not_empty = asyncio.Event()
 
-    def observe(self, exchange: Exchange) -> None:
-        self._until_next -= 1
-        if self._until_next:
-            return
-        self._until_next = self._sample_interval
+    def record(self, exchange: Exchange) -> None:
         if len(self._queue) < _MAX_QUEUED:
             self._queue.append(exchange)
             self._not_empty.set()

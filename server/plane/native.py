@@ -11,7 +11,7 @@ from operator import add
 from time import perf_counter
 from typing import Final
 
-from server._native import BulkZone, Limiter, MessageWriter, Tables, Worker
+from server._native import Limiter, MessageWriter, Tables, Worker
 from server.answer.matcher import Matcher
 from server.answer.rate_limit import ResponseRateLimiter, RrlAction
 from server.answer.responder import AnswerPolicy
@@ -19,16 +19,20 @@ from server.config import Address, RateLimitConfig, ServerConfig
 from server.listening.context import ListenerContext
 from server.listening.sockets import is_wildcard
 from server.listening.udp import BATCH_SIZE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener, WildcardUdpListener
-from server.observe.query_log import Endpoint
-from server.plane.catalog import NativeCatalog, get_bulk
+from server.observe.query_log import Endpoint, Exchange
+from server.plane.catalog import NativeCatalog
+from server.plane.index import NativeIndex
 from server.plane.python import PythonPlane
+from server.protocol.address import NetworkSet
 from server.protocol.wire import Reply, Transport
 from server.transfer.message_writer import TransferEncoder
 from server.transfer.record import Record, iter_records, soa_record
-from server.zone.index import RRsetsByType, ZoneIndex
-from server.zone.persistent import OverlayMap
+from server.zone.index import ZoneIndex
 from zonemodel import rdtype
-from zonemodel.name import WireName
+
+
+def _prefixes(networks: NetworkSet) -> list[tuple[bytes, int]]:
+    return [(network.network_address.packed, network.prefixlen) for network in networks]
 
 
 class NativeRateLimiter(ResponseRateLimiter):
@@ -42,7 +46,7 @@ class NativeRateLimiter(ResponseRateLimiter):
             self.stride,
             config.ipv4_prefix // 8,
             config.ipv6_prefix // 8,
-            [(network.network_address.packed, network.prefixlen) for network in config.exempt],
+            _prefixes(config.exempt),
         )
         self.exceeded = self.native
 
@@ -73,8 +77,6 @@ class NativeMatcher(Matcher):
     `answer_datagram` goes straight to Python, because the UDP worker has already tried the native matcher.
     """
 
-    __slots__ = ("_native",)
-
     def __init__(self, catalog: NativeCatalog, policy: AnswerPolicy | None = None) -> None:
         policy = policy or AnswerPolicy()
         super().__init__(catalog, policy)
@@ -88,52 +90,35 @@ class NativeMatcher(Matcher):
 
 
 _PACK_BATCH_SIZE: Final = 500
-"""Records or owner names per native call."""
-
-_FLUSH_BYTES: Final = 64 * 1024
+"""Records per native call."""
 
 
 class NativeTransferEncoder(TransferEncoder):
-    """A transfer encoder that reads bulk-loaded records without creating Python objects."""
+    """A transfer encoder that reads zones without creating Python objects."""
 
     def encode_records(self, records: Iterable[Record], header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
-        writer = MessageWriter(header, question, opt, ())
+        writer = MessageWriter(header, question, opt)
         rest = iter(records)
         while batch := list(islice(rest, _PACK_BATCH_SIZE)):
             yield from writer.add(batch)
         yield from writer.finish()
 
     def encode_zone(self, index: ZoneIndex, header: bytes, question: bytes, opt: bytes) -> Iterator[bytes]:
-        overlay, bulk, skipped = _split_layers(index)
-        writer = MessageWriter(header, question, opt, skipped)
+        bulk, page = NativeIndex.convert(index).bulk, 0
+        writer = MessageWriter(header, question, opt)
         soa, apex = soa_record(index), index.origin
         yield from writer.add([soa])
         yield from writer.add([record for record in iter_records(index.rrsets_at(apex)) if record.rdtype != rdtype.SOA])
-        rest = (sets for owner, sets in overlay if owner != apex)
-        while batch := list(islice(rest, _PACK_BATCH_SIZE)):
-            yield from writer.add_rrsets(
-                [rrset for sets in batch if rdtype.RRSIG not in sets for rrset in sets.values()]
-            )
-            yield from writer.add([record for sets in batch if rdtype.RRSIG in sets for record in iter_records(sets)])
-        segment: int | None = 0
-        while bulk is not None and segment is not None:
-            messages, segment = writer.add_bulk(bulk, segment, _FLUSH_BYTES)
+        while (messages := writer.add_page(bulk, page)) is not None:
             yield from messages
+            page += 1
         yield from writer.add([soa])
         yield from writer.finish()
 
 
-def _split_layers(index: ZoneIndex) -> tuple[Iterator[tuple[WireName, RRsetsByType]], BulkZone | None, list[bytes]]:
-    """Return the RRsets stored in Python, the bulk-loaded base if any, and the owners overridden in that base."""
-    bulk = get_bulk(index.sets)
-    if bulk is None or not isinstance(index.sets, OverlayMap):
-        return iter(index.sets.items()), None, []
-    return index.sets.overlay_items(), bulk, list(index.sets.overridden_keys())
-
-
 _NS_PER_S: Final = 1e9
-_MISS_BATCH_SIZE: Final = 4
-"""Slow-path queries to answer between deadline checks."""
+_EVENT_BATCH_SIZE: Final = 4
+"""Events to take from each queue between deadline checks."""
 
 
 class NativeUdpListener(WildcardUdpListener):
@@ -160,7 +145,12 @@ class NativeUdpListener(WildcardUdpListener):
 
     def start(self) -> None:
         self._worker = self._tables.start_worker(
-            self._socket.fileno(), self._worker_id, self._use_pktinfo, self._limiter
+            self._socket.fileno(),
+            self._worker_id,
+            self._use_pktinfo,
+            self._limiter,
+            _prefixes(self._context.proxies),
+            [observer.sample_interval for observer in self._context.observers],
         )
         asyncio.get_running_loop().add_reader(self._worker.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
 
@@ -177,7 +167,7 @@ class NativeUdpListener(WildcardUdpListener):
         if self._worker is None:
             return
         counters = self._context.counters
-        by_rcode, durations, busy_ns, dropped, errors, shed = self._worker.take_counts()
+        by_rcode, durations, busy_ns, dropped, errors, proxy_errors, (shed, unobserved) = self._worker.take_counts()
         counters.udp[: len(by_rcode)] = map(add, counters.udp, by_rcode)
         histogram = counters.durations[Transport.UDP]
         histogram.buckets[:] = map(add, histogram.buckets, durations)
@@ -185,26 +175,32 @@ class NativeUdpListener(WildcardUdpListener):
         counters.dropped += dropped
         counters.udp_errors += errors
         counters.udp_shed += shed
+        counters.proxy_errors += proxy_errors
+        for observer, count in zip(self._context.observers, unobserved, strict=True):
+            observer.dropped += count
 
     def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
         deadline_s = perf_counter() + timeout_s
-        for start in range(0, limit, _MISS_BATCH_SIZE):
+        for start in range(0, limit, _EVENT_BATCH_SIZE):
             if start and perf_counter() > deadline_s:
                 return
-            if self._worker is None or not (misses := self._worker.take_misses(_MISS_BATCH_SIZE)):
+            if self._worker is None or not (events := self._worker.take_events(_EVENT_BATCH_SIZE)):
                 return
-            for miss in misses:
-                self._handle_miss(*miss)
+            for observer, packet, peer, pktinfo, reply, time_ns in events:
+                if observer is None:
+                    self._handle_miss(packet, peer, pktinfo)
+                else:
+                    exchange = Exchange(Transport.UDP, peer[:2], self._address, packet, reply or None, time_ns)
+                    self._context.observers[observer].record(exchange)
 
     def _handle_miss(
-        self, packet: bytes, host: str, port: int, flow: int, scope: int, pktinfo: tuple[int, int, bytes] | None
+        self, packet: bytes, peer: tuple[str, int, int, int], pktinfo: tuple[int, int, bytes] | None
     ) -> None:
-        reply = self._reply_to(packet, (host, port))
+        reply = self._reply_to(packet, peer[:2])
         if reply is None:
             return
-        peer = (host, port) if self._socket.family == socket.AF_INET else (host, port, flow, scope)
         try:
-            self._send(reply, peer, pktinfo)
+            self._send(reply, peer[:2] if self._socket.family == socket.AF_INET else peer, pktinfo)
         except OSError as error:
             self._record_error("udp send failed", error)
 
@@ -218,7 +214,7 @@ class NativeUdpListener(WildcardUdpListener):
 
 
 class NativePlane(PythonPlane):
-    """A data plane with one thread per UDP socket. Query observers and the PROXY protocol need Python listeners."""
+    """A data plane with one thread per UDP socket."""
 
     def __init__(self, config: ServerConfig) -> None:
         self._native_catalog = NativeCatalog(
@@ -241,8 +237,6 @@ class NativePlane(PythonPlane):
         return NativeRateLimiter(config)
 
     def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
-        if context.observers or context.proxies:
-            return super().make_udp_listener(sock, address, context)
         self._worker_count += 1
         limiter = context.limiter.native if isinstance(context.limiter, NativeRateLimiter) else None
         return NativeUdpListener(sock, address, context, self._native_catalog.native, limiter, self._worker_count)

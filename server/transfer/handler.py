@@ -246,7 +246,7 @@ class TransferSender:
 
     def _authorize(self, request: TransferRequest) -> Rcode | None:
         apex = request.question.name
-        if apex not in self._catalog.tables:
+        if apex not in self._catalog.apexes:
             return Rcode.NOTAUTH if self._catalog.complete else Rcode.SERVFAIL
         key = None if request.signed is None else request.signed.key.name
         if not self._policies.for_zone(apex).acl.allows(request.query.client, key):

@@ -17,7 +17,7 @@ from kube.workqueue import WorkerPool
 from server.protocol.presentation import format_name
 from server.transfer.diff import ZoneDiff, diff_zones, update_fingerprint, zone_fingerprint
 from server.transfer.journal import MAX_JOURNAL_BYTES, Journal, JournalEntry, TransferStorage
-from server.transfer.record import apex_soa, is_newer, zone_serial
+from server.transfer.record import is_newer, zone_serial
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone
 from server.zone.index import ZoneIndex
@@ -268,7 +268,7 @@ class HistoryManager:
 
     async def _discard(self, apex: WireName) -> None:
         """Delete the history of a removed or untracked zone. An expired secondary zone keeps its history."""
-        if apex in self._catalog.tables and self._should_track(apex):
+        if apex in self._catalog.apexes and self._should_track(apex):
             return
         if apex in self._by_apex and self._storage is not None:
             await asyncio.to_thread(self._storage.delete, apex)
@@ -278,4 +278,4 @@ class HistoryManager:
 def _changed_owners(before: Zone, after: Zone) -> frozenset[WireName] | None:
     """Return the owner names that may differ between two versions, or None if unknown."""
     change = after.delta
-    return change.owners if change is not None and change.base_soa is apex_soa(before.index) else None
+    return change.owners if change is not None and change.base_version is before.version else None

@@ -383,7 +383,7 @@ class SecondaryManager:
         """Authorize a NOTIFY and trigger a refresh. The serial in the message is not trusted."""
         secondary = self._by_apex.get(apex)
         if secondary is None:
-            return Rcode.REFUSED if apex in self._context.catalog.tables else Rcode.NOTAUTH
+            return Rcode.REFUSED if apex in self._context.catalog.apexes else Rcode.NOTAUTH
         if not secondary.is_primary(client, key):
             log.debug("Refused NOTIFY from a client that is not a primary.", zone=format_name(apex), client=client)
             return Rcode.REFUSED

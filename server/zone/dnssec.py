@@ -6,34 +6,23 @@ The server does not sign zones or validate signatures.
 from __future__ import annotations
 
 import hashlib
-from base64 import b32hexdecode
-from bisect import bisect_right
+from base64 import b32hexencode
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from server.zone.index import RRsetsByType, ZoneIndex, wildcard_name
-from server.zone.lookup import NXDOMAIN, LookupResult, negative_soa
+from server.zone.index import NSEC_CHAIN, RRsetsByType, ZoneIndex, hash_parameters, wildcard_name
+from server.zone.lookup import NXDOMAIN, LookupResult
 from zonemodel import rdtype
-from zonemodel.name import WireName, wire_labels
+from zonemodel.name import WireName
 from zonemodel.rrset import RRset
 
 
 @dataclass(frozen=True, slots=True)
 class NsecChain:
-    """NSEC RRsets and their sort keys, in canonical name order (RFC 4034 section 6.1)."""
+    """The NSEC RRsets of a zone."""
 
     index: ZoneIndex
-    sort_keys: tuple[list[bytes], ...]
-    sets: tuple[RRset, ...]
-
-    @classmethod
-    def from_index(cls, index: ZoneIndex) -> NsecChain:
-        entries = [
-            (_canonical_sort_key(owner), sets[rdtype.NSEC]) for owner, sets in index.sets.items() if rdtype.NSEC in sets
-        ]
-        entries.sort(key=lambda pair: pair[0])
-        return cls(index, tuple(key for key, _ in entries), tuple(rrset for _, rrset in entries))
 
     def prove_nxdomain(self, name: WireName) -> Iterator[RRset]:
         yield from self._matching_or_covering(name)
@@ -51,30 +40,20 @@ class NsecChain:
         yield from self._matching_or_covering(name)
 
     def _matching_or_covering(self, name: WireName) -> Iterator[RRset]:
-        position = bisect_right(self.sort_keys, _canonical_sort_key(name))
-        if position:
-            yield self.sets[position - 1]
-
-
-def _canonical_sort_key(name: WireName) -> list[bytes]:
-    return [label.lower() for label in reversed(wire_labels(name))]
+        if owner := self.index.predecessor(NSEC_CHAIN, name):
+            yield self.index.sets[owner][rdtype.NSEC]
 
 
 _SHA1_AND_NO_FLAGS: Final = b"\x01\x00"
 """NSEC3PARAM records with nonzero flags must be ignored (RFC 5155 section 4.1.2)."""
 
-_SALT_LENGTH_OFFSET: Final = 4
-
 
 @dataclass(frozen=True, slots=True)
 class Nsec3Chain:
-    """The NSEC3 RRsets that share one set of hash parameters, in hash order."""
+    """The NSEC3 RRsets that share one set of hash parameters."""
 
     index: ZoneIndex
-    iterations: int
-    salt: bytes
-    hashes: tuple[bytes, ...]
-    sets: tuple[RRset, ...]
+    parameters: bytes
 
     @classmethod
     def from_index(cls, index: ZoneIndex) -> Nsec3Chain | None:
@@ -83,22 +62,8 @@ class Nsec3Chain:
         During a parameter change the zone has two chains, and an incomplete one has no NSEC3PARAM (RFC 5155
         sections 4.1.2 and 7.1).
         """
-        usable = [rdata for rdata in _nsec3param_rdatas(index) if rdata[:2] == _SHA1_AND_NO_FLAGS]
-        if not usable:
-            return None
-        chains: dict[bytes, list[tuple[bytes, RRset]]] = {_hash_parameters(rdata): [] for rdata in usable}
-        for owner, sets in index.sets.items():
-            if rdtype.NSEC3 in sets and (digest := _decode_owner_hash(owner)) is not None:
-                records = sets[rdtype.NSEC3]
-                chain = chains.get(_hash_parameters(records.rdatas[0]))
-                if chain is not None:
-                    chain.append((digest, records))
-        parameters, longest = max(chains.items(), key=lambda each: len(each[1]))
-        longest.sort(key=lambda pair: pair[0])
-        iterations, salt = int.from_bytes(parameters[1:3], "big"), parameters[4:]
-        return cls(
-            index, iterations, salt, tuple(digest for digest, _ in longest), tuple(rrset for _, rrset in longest)
-        )
+        usable = [hash_parameters(rdata) for rdata in _nsec3param_rdatas(index) if rdata[:2] == _SHA1_AND_NO_FLAGS]
+        return cls(index, max(usable, key=index.chain_length)) if usable else None
 
     def prove_nxdomain(self, name: WireName) -> Iterator[RRset]:
         encloser, proof = self._closest_encloser(name)
@@ -135,38 +100,24 @@ class Nsec3Chain:
         return self.index.origin, []
 
     def _matching(self, name: WireName) -> RRset | None:
-        position = bisect_right(self.hashes, digest := self._hash(name))
-        return self.sets[position - 1] if position and self.hashes[position - 1] == digest else None
+        owner = self._hashed_owner(name)
+        return self.index.sets[owner][rdtype.NSEC3] if self.index.predecessor(self.parameters, owner) == owner else None
 
     def _covering(self, name: WireName) -> Iterator[RRset]:
         """Yield the NSEC3 RRset that covers the name's hash, wrapping around at the end of the chain."""
-        if self.sets:
-            yield self.sets[bisect_right(self.hashes, self._hash(name)) - 1]
+        if owner := self.index.predecessor(self.parameters, self._hashed_owner(name)):
+            yield self.index.sets[owner][rdtype.NSEC3]
 
-    def _hash(self, name: WireName) -> bytes:
-        digest = hashlib.sha1(name + self.salt, usedforsecurity=False).digest()
-        for _ in range(self.iterations):
-            digest = hashlib.sha1(digest + self.salt, usedforsecurity=False).digest()
-        return digest
+    def _hashed_owner(self, name: WireName) -> WireName:
+        digest, iterations, salt = bytes(name), int.from_bytes(self.parameters[1:3], "big"), self.parameters[4:]
+        for _ in range(iterations + 1):
+            digest = hashlib.sha1(digest + salt, usedforsecurity=False).digest()
+        return WireName(b"\x20" + b32hexencode(digest).lower() + self.index.origin)
 
 
 def _nsec3param_rdatas(index: ZoneIndex) -> tuple[bytes, ...]:
     rrset = index.rrsets_at(index.origin).get(rdtype.NSEC3PARAM)
     return () if rrset is None else rrset.rdatas
-
-
-def _hash_parameters(rdata: bytes) -> bytes:
-    """Extract the algorithm, iterations and length-prefixed salt from NSEC3 or NSEC3PARAM RDATA."""
-    end = _SALT_LENGTH_OFFSET + 1 + rdata[_SALT_LENGTH_OFFSET]
-    return rdata[:1] + rdata[2:end]
-
-
-def _decode_owner_hash(owner: WireName) -> bytes | None:
-    """Decode the hash in an NSEC3 owner name, or return None if it is not Base32hex."""
-    try:
-        return b32hexdecode(owner[1 : owner[0] + 1], casefold=True)
-    except ValueError:
-        return None
 
 
 class DenialChain(Protocol):
@@ -195,24 +146,16 @@ class DnssecProofs:
     @classmethod
     def from_index(cls, index: ZoneIndex) -> DnssecProofs | None:
         """Build the proofs for a zone, or return None if its apex has no RRSIG."""
-        if rdtype.RRSIG not in index.rrsets_at(index.origin):
+        if not index.has(index.origin, rdtype.RRSIG):
             return None
         nsec3 = Nsec3Chain.from_index(index)
-        return cls(index, NsecChain.from_index(index) if nsec3 is None else nsec3)
+        return cls(index, NsecChain(index) if nsec3 is None else nsec3)
 
     def add_to(self, result: LookupResult) -> None:
-        """Add signatures and proofs to a result. A negative answer gets an explicit SOA so that it can have an
-        RRSIG.
-        """
+        """Add signatures and proofs to a result."""
         proofs = list(self._denial_rrsets(result))
-        if (
-            result.authority
-            and (delegation := self.index.rrsets_at(result.authority[0].owner).get(rdtype.DS)) is not None
-        ):
+        if result.is_referral and (delegation := self.index.rrsets_at(result.authority[0].owner).get(rdtype.DS)):
             result.authority.append(delegation)
-        if result.denial:
-            result.denial = False
-            result.authority.append(negative_soa(self.index.rrsets_at(self.index.origin)[rdtype.SOA]))
         for proof in proofs:
             if proof not in result.authority:
                 result.authority.append(proof)
@@ -225,7 +168,7 @@ class DnssecProofs:
         for name in result.chain[:-1]:
             if self._is_wildcard_answer(name):
                 yield from self.chain.prove_wildcard_answer(name)
-        if result.authority:  # a referral
+        if result.is_referral:
             cut = result.authority[0].owner
             if rdtype.DS not in index.rrsets_at(cut):
                 yield from self.chain.prove_nodata(cut)

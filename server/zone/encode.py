@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import lru_cache
 from itertools import takewhile
 from typing import Final
 
-from server.zone.lookup import LookupResult, negative_soa
-from server.zone.table import AUTHORITATIVE, Answer, Trim, encode_headers
+from server.zone.lookup import LookupResult
 from zonemodel import rdtype
 from zonemodel.name import WireName
-from zonemodel.rrset import RRset, answer_octets
+from zonemodel.rrset import RRset
 
 _HEADER: Final = 12
 _QUESTION_TAIL: Final = 4
 _POINTER: Final = 0xC000
 _OWNER_POINTER: Final = b"\xc0\x0c"
-_MAX_POINTER_OFFSET: Final = 0x3FFF - 255
-"""The highest pointer target that remains addressable after the longest possible QNAME."""
-
+_MAX_POINTER_OFFSET: Final = 0x3FFF
 _MAX_MESSAGE_OCTETS: Final = 65535
 
 _MAX_POINTER_HOPS: Final = 8
@@ -39,31 +39,53 @@ COMPRESSIBLE_LAYOUTS: Final = {
 }
 """Types whose RDATA may be compressed (RFC 3597 section 4), with the first name's offset and the name count."""
 
+AUTHORITATIVE: Final = 0x0400
+TRUNCATED: Final = 0x0200
+
+HeaderVariants = tuple[bytes, bytes, bytes, bytes]
+"""A response header without its ID, in four variants. Bit 0 of the index is RD, and bit 1 means OPT is present."""
+
+
+@lru_cache(maxsize=1024)
+def encode_headers(flags: int, answers: int, authorities: int, additionals: int) -> HeaderVariants:
+    """Encode all header variants. `flags` includes the RCODE but not QR or RD (RFC 1035 section 4.1.1)."""
+
+    def head(variant: int) -> bytes:
+        first = 0x8000 | flags | (0x0100 if variant & 1 else 0)
+        return struct.pack("!5H", first, 1, answers, authorities, additionals + (variant >> 1))
+
+    return head(0), head(1), head(2), head(3)
+
+
+@dataclass(frozen=True, slots=True)
+class Trim:
+    """A point at which optional records can be cut from an answer: the remaining body size and its headers."""
+
+    size: int
+    headers: HeaderVariants
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """The encoded records between a response's question and its OPT record. `trims` are ordered longest first."""
+
+    headers: HeaderVariants
+    body: bytes
+    trims: tuple[Trim, ...] = ()
+
 
 class AnswerEncoder:
-    """An encoder for the records that follow a question whose QNAME ends in `known_suffix`.
+    """An encoder for the records that follow a question. It stops after the first record that exceeds `max_octets`."""
 
-    If `exact`, the suffix is the entire QNAME and pointers are final. Otherwise they are relocated per query
-    using `relocation_mask`. If not `adjacent`, other records may precede these, so pointers refer only to the question.
-    Encoding stops after the first record that exceeds `max_octets`.
-    """
-
-    def __init__(
-        self, known_suffix: WireName, *, exact: bool, adjacent: bool = True, max_octets: int = _MAX_MESSAGE_OCTETS
-    ) -> None:
+    def __init__(self, qname: bytes, max_octets: int) -> None:
         self.max_octets = max_octets
         self.body = bytearray()
-        self.relocations: list[int] = []
-        self._exact = exact
-        self._adjacent = adjacent
-        self._start = _HEADER + _QUESTION_TAIL + (len(known_suffix) if exact else 0)
+        self._start = _HEADER + len(qname) + _QUESTION_TAIL
         self._offsets: dict[bytes, int] = {}
         self._hops: dict[bytes, int] = {}
-        end = self._start - _QUESTION_TAIL
-        name: bytes = known_suffix
-        while len(name) > 1:
-            self._offsets[name] = end - len(name)
-            name = name[name[0] + 1 :]
+        while len(qname) > 1:
+            self._offsets[qname] = self._start - _QUESTION_TAIL - len(qname)
+            qname = qname[qname[0] + 1 :]
 
     def add(self, rrset: RRset, qname: bytes) -> int:
         """Append an RRset and return the number of records written. Owner `qname` points to the question."""
@@ -80,7 +102,7 @@ class AnswerEncoder:
             else:
                 start = len(body)
                 self._write_name(rrset.owner)
-                if self._exact and len(body) - start == len(_OWNER_POINTER):
+                if len(body) - start == len(_OWNER_POINTER):
                     owner = bytes(body[start:])  # Reuse this pointer for the rest of the RRset.
             if layout is None:
                 body += head + len(rdata).to_bytes(2, "big") + rdata
@@ -97,12 +119,6 @@ class AnswerEncoder:
     @property
     def may_fit(self) -> bool:
         return len(self.body) <= self.max_octets
-
-    @property
-    def relocation_mask(self) -> int:
-        """The integer that, when added to the body, increments every relocatable pointer by one."""
-        last = len(self.body)
-        return sum(1 << 8 * (last - position - 2) for position in self.relocations)
 
     def _write_rdata(self, rdata: bytes, prefix_bytes: int, names: int) -> None:
         length_offset = len(self.body)
@@ -122,14 +138,12 @@ class AnswerEncoder:
             key = name.lower()
             offset = self._offsets.get(key)
             if offset is not None:
-                if not self._exact and self.may_fit:
-                    self.relocations.append(len(self.body))
-                self.body += ((_POINTER + offset) & 0xFFFF).to_bytes(2, "big")
+                self.body += (_POINTER + offset).to_bytes(2, "big")
                 if new_suffixes:
                     self._record_hops(new_suffixes, self._hops.get(key, 0) + 1)
                 return
             position = self._start + len(self.body)
-            if self._adjacent and position <= _MAX_POINTER_OFFSET:
+            if position <= _MAX_POINTER_OFFSET:
                 self._offsets[key] = position
                 new_suffixes.append(key)
             label = name[0] + 1
@@ -146,16 +160,14 @@ class AnswerEncoder:
                 del self._offsets[name]
 
 
-def encode_reply(
-    reply: LookupResult, qname: WireName, known_suffix: WireName, *, exact: bool, max_octets: int = _MAX_MESSAGE_OCTETS
-) -> Answer:
+def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_MESSAGE_OCTETS) -> Answer:
     """Encode a lookup result. RRsets owned by `qname` take their owner name from the question.
 
     Encoding stops beyond `max_octets`, because such an answer is truncated anyway.
     """
-    encoder = AnswerEncoder(known_suffix, exact=exact, max_octets=max_octets)
+    encoder = AnswerEncoder(qname, max_octets)
     answers = encoder.add_all(reply.answer, qname)
-    authorities = encoder.add_all(reply.authority, qname) + reply.denial
+    authorities = encoder.add_all(reply.authority, qname)
     additionals = encoder.add_all(reply.glue, qname)
     flags = reply.rcode | (AUTHORITATIVE if reply.authoritative else 0)
     trims = []
@@ -163,27 +175,7 @@ def encode_reply(
         trims.append(Trim(len(encoder.body), encode_headers(flags, answers, authorities, additionals)))
         additionals += encoder.add(rrset, qname)
     body, headers = bytes(encoder.body), encode_headers(flags, answers, authorities, additionals)
-    return Answer(headers, body, encoder.relocation_mask, reply.denial, tuple(reversed(trims)))
-
-
-def encode_single_rrset(rrset: RRset, known_suffix: WireName, exact: bool) -> Answer:
-    """Encode a positive answer that consists of one RRset owned by the QNAME."""
-    if rrset.rdtype in COMPRESSIBLE_LAYOUTS or (
-        len(rrset.rdatas) > 1 and answer_octets(rrset.rdatas) > _MAX_MESSAGE_OCTETS
-    ):
-        encoder = AnswerEncoder(known_suffix, exact=exact)
-        count = encoder.add(rrset, rrset.owner)
-        return Answer(encode_headers(AUTHORITATIVE, count, 0, 0), bytes(encoder.body), encoder.relocation_mask)
-    headers = encode_headers(AUTHORITATIVE, len(rrset.rdatas), 0, 0)
-    head = _OWNER_POINTER + rrset.rdtype.to_bytes(2, "big") + b"\x00\x01" + rrset.ttl_s.to_bytes(4, "big")
-    return Answer(headers, b"".join([head + len(rdata).to_bytes(2, "big") + rdata for rdata in rrset.rdatas]))
-
-
-def encode_soa(soa: RRset) -> Answer:
-    """Encode the SOA for negative answers so that it can follow any other records."""
-    encoder = AnswerEncoder(soa.owner, exact=False, adjacent=False)
-    encoder.add(negative_soa(soa), b"")
-    return Answer(encode_headers(0, 0, 0, 0), bytes(encoder.body), encoder.relocation_mask)
+    return Answer(headers, body, tuple(reversed(trims)))
 
 
 def _name_end(rdata: bytes, position: int) -> int:

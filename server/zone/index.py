@@ -6,13 +6,15 @@ cuts or DNAME (RFC 2181 section 6, RFC 6672 section 2.4).
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
+from bisect import bisect_right, insort
 from collections.abc import Iterator, Mapping, MutableMapping
 from dataclasses import dataclass
 from typing import Final
 
 from server.zone.persistent import PersistentMap
 from zonemodel import rdtype
-from zonemodel.name import WireName
+from zonemodel.name import WireName, wire_labels
 from zonemodel.rrset import RRset, ZoneData
 
 RRsetsByType = Mapping[int, RRset]
@@ -20,6 +22,10 @@ RRsetsByType = Mapping[int, RRset]
 
 NO_RRSETS: Final[RRsetsByType] = {}
 WILDCARD_LABEL: Final = b"\x01*"
+NSEC_CHAIN: Final = b""
+"""The key of the NSEC chain. The key of an NSEC3 chain is its `hash_parameters`."""
+
+_HASH_LABEL_OCTETS: Final = 32
 
 
 def parent(name: WireName) -> WireName:
@@ -44,68 +50,69 @@ class ZoneChanges:
         return {rrset.owner for rrset in self.upserted} | {owner for owner, _ in self.removed}
 
 
-@dataclass(frozen=True, slots=True)
-class ZoneIndex:
-    """An immutable version of a zone's content.
+class ZoneIndex(ABC):
+    """An immutable version of a zone's content."""
 
-    `children` maps every existing name, including empty non-terminals, to its number of direct children.
-    `barriers` are the zone cuts and DNAME owners, which occlude the names below them.
-    """
+    __slots__ = ()
 
     origin: WireName
-    sets: PersistentMap[WireName, RRsetsByType]
-    children: PersistentMap[WireName, int]
-    barriers: PersistentMap[WireName, None]
+    sets: Mapping[WireName, RRsetsByType]
 
-    @classmethod
-    def from_zone(cls, zone: ZoneData) -> ZoneIndex:
+    @staticmethod
+    def from_zone(zone: ZoneData) -> PythonIndex:
         sets: dict[WireName, dict[int, RRset]] = {}
         for rrset in zone.rrsets:
             sets.setdefault(rrset.owner, {})[rrset.rdtype] = rrset
         children: dict[WireName, int] = {zone.origin: 0}
+        chains: dict[bytes, list[WireName]] = {}
         for owner, rrsets in sets.items():
             if _creates_name(rrsets):
                 _add_name(children, owner)
-        barriers = {owner: None for owner, rrsets in sets.items() if is_barrier(owner, rrsets, zone.origin)}
-        return cls(
-            zone.origin,
-            PersistentMap.from_mapping(sets),
-            PersistentMap.from_mapping(children),
-            PersistentMap.from_mapping(barriers),
-        )
+            for key in _chain_keys(owner, rrsets, zone.origin):
+                chains.setdefault(key, []).append(owner)
+        for chain in chains.values():
+            chain.sort(key=_canonical_order)
+        return PythonIndex(zone.origin, PersistentMap.from_mapping(sets), PersistentMap.from_mapping(children), chains)
 
+    @abstractmethod
     def with_changes(self, changes: ZoneChanges) -> ZoneIndex:
         """Return a new index with the changes applied."""
-        sets, children, barriers = self.sets.edit(), self.children.edit(), self.barriers.edit()
-        edited: dict[WireName, dict[int, RRset]] = {owner: dict(self.rrsets_at(owner)) for owner in changes.owners}
+
+    @abstractmethod
+    def child_count(self, name: WireName) -> int | None:
+        """Return the number of names directly below `name`, or None if it does not exist."""
+
+    @abstractmethod
+    def chain_length(self, parameters: bytes) -> int:
+        """Return the number of owners in an NSEC or NSEC3 chain."""
+
+    @abstractmethod
+    def predecessor(self, parameters: bytes, name: WireName) -> WireName | None:
+        """Return a chain's last owner up to `name` in canonical order, wrapping around. None if the chain is empty."""
+
+    def _edited_owners(self, changes: ZoneChanges) -> Mapping[WireName, RRsetsByType]:
+        edited = {owner: dict(self.rrsets_at(owner)) for owner in changes.owners}
         for owner, type_ in changes.removed:
             edited[owner].pop(type_, None)
         for rrset in changes.upserted:
             edited[rrset.owner][rrset.rdtype] = rrset
-        for owner, rrsets in edited.items():
-            if rrsets:
-                sets[owner] = rrsets
-            else:
-                sets.pop(owner, None)
-            if _creates_name(rrsets):
-                _add_name(children, owner)
-            else:
-                _drop_name(children, owner, sets, self.origin)
-            if is_barrier(owner, rrsets, self.origin):
-                barriers[owner] = None
-            else:
-                barriers.pop(owner, None)
-        return ZoneIndex(self.origin, sets.finish(), children.finish(), barriers.finish())
+        return edited
+
+    def has(self, name: WireName, type_: int) -> bool:
+        return type_ in self.sets.get(name, NO_RRSETS)
+
+    def owners_of(self, type_: int) -> Iterator[WireName]:
+        return (owner for owner, sets in self.sets.items() if type_ in sets)
 
     def rrsets_at(self, name: WireName) -> RRsetsByType:
         return self.sets.get(name, NO_RRSETS)
 
     def exists(self, name: WireName) -> bool:
-        return name in self.children
+        return self.child_count(name) is not None
 
     def is_cut(self, name: WireName) -> bool:
         """Return whether `name` is a delegation point."""
-        return name in self.barriers and name != self.origin and rdtype.NS in self.sets[name]
+        return name != self.origin and self.has(name, rdtype.NS)
 
     def ancestors(self, name: WireName) -> Iterator[WireName]:
         """Yield the names above `name` up to the apex, nearest first."""
@@ -115,21 +122,74 @@ class ZoneIndex:
 
     def barrier_above(self, name: WireName) -> WireName | None:
         """Return the topmost zone cut or DNAME owner strictly above `name`, or None if it is not occluded."""
-        if not self.barriers:
-            return None
         barrier = None
         for ancestor in self.ancestors(name):
-            if ancestor in self.barriers:
+            if self.is_cut(ancestor) or self.has(ancestor, rdtype.DNAME):
                 barrier = ancestor
         return barrier
 
     def closest_encloser(self, name: WireName) -> WireName:
         """Return the nearest existing ancestor of `name`, which must be below the apex."""
-        return next(ancestor for ancestor in self.ancestors(name) if ancestor in self.children)
+        return next(ancestor for ancestor in self.ancestors(name) if self.exists(ancestor))
 
 
-def is_barrier(owner: WireName, rrsets: RRsetsByType, origin: WireName) -> bool:
-    return rdtype.DNAME in rrsets or (rdtype.NS in rrsets and owner != origin)
+@dataclass(slots=True)
+class PythonIndex(ZoneIndex):
+    """An index of Python objects. `children` has every existing name, including empty non-terminals."""
+
+    origin: WireName
+    sets: PersistentMap[WireName, RRsetsByType]
+    children: PersistentMap[WireName, int]
+    chains: Mapping[bytes, list[WireName]]
+
+    def with_changes(self, changes: ZoneChanges) -> PythonIndex:
+        sets, children = self.sets.edit(), self.children.edit()
+        chains = {key: chain.copy() for key, chain in self.chains.items() if chain}
+        for owner, rrsets in self._edited_owners(changes).items():
+            if rrsets:
+                sets[owner] = rrsets
+            else:
+                sets.pop(owner, None)
+            if _creates_name(rrsets):
+                _add_name(children, owner)
+            else:
+                _drop_name(children, owner, sets, self.origin)
+            for key in _chain_keys(owner, self.rrsets_at(owner), self.origin):
+                del chains[key][_chain_position(chains[key], owner)]
+            for key in _chain_keys(owner, rrsets, self.origin):
+                insort(chains.setdefault(key, []), owner, key=_canonical_order)
+        return PythonIndex(self.origin, sets.finish(), children.finish(), chains)
+
+    def child_count(self, name: WireName) -> int | None:
+        return self.children.get(name)
+
+    def chain_length(self, parameters: bytes) -> int:
+        return len(self.chains.get(parameters, ()))
+
+    def predecessor(self, parameters: bytes, name: WireName) -> WireName | None:
+        chain = self.chains.get(parameters)
+        return chain[_chain_position(chain, name)] if chain else None
+
+
+def hash_parameters(rdata: bytes) -> bytes:
+    """Extract the algorithm, iterations and length-prefixed salt from NSEC3 or NSEC3PARAM RDATA."""
+    return rdata[:1] + rdata[2 : 5 + rdata[4]]
+
+
+def _chain_keys(owner: WireName, rrsets: RRsetsByType, origin: WireName) -> Iterator[bytes]:
+    if rdtype.NSEC in rrsets:
+        yield NSEC_CHAIN
+    if rdtype.NSEC3 in rrsets and owner[0] == _HASH_LABEL_OCTETS and parent(owner) == origin:
+        yield hash_parameters(rrsets[rdtype.NSEC3].rdatas[0])
+
+
+def _canonical_order(name: WireName) -> list[bytes]:
+    """Return the sort key of a lowercase name (RFC 4034 section 6.1)."""
+    return list(reversed(wire_labels(name)))
+
+
+def _chain_position(chain: list[WireName], name: WireName) -> int:
+    return bisect_right(chain, _canonical_order(name), key=_canonical_order) - 1
 
 
 def _creates_name(rrsets: RRsetsByType) -> bool:

@@ -1,9 +1,10 @@
-"""The lookup algorithm of RFC 1034 section 4.3.2, shared by the zone compiler and the slow path."""
+"""The lookup algorithm of RFC 1034 section 4.3.2."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
+from itertools import groupby
 from typing import Final
 
 from server.zone.index import NO_RRSETS, RRsetsByType, ZoneIndex, wildcard_name
@@ -35,11 +36,10 @@ class LookupResult:
 
     Attributes:
         max_octets: Size beyond which no more address records are collected.
-        denial: Whether the authority section needs the zone's SOA.
+        denial: Whether the authority section has the zone's SOA.
         glue: Required additional records (RFC 9471).
         additional: Optional additional records.
         chain: The names looked up, starting with the QNAME.
-        consulted: The other names whose records or absence affected the result.
         final_rrsets: The RRsets at the last name in the chain.
     """
 
@@ -52,8 +52,11 @@ class LookupResult:
     glue: list[RRset] = field(default_factory=list)
     additional: list[RRset] = field(default_factory=list)
     chain: list[WireName] = field(default_factory=list)
-    consulted: list[WireName] = field(default_factory=list)
     final_rrsets: RRsetsByType = field(default_factory=dict)
+
+    @property
+    def is_referral(self) -> bool:
+        return bool(self.authority) and not self.denial
 
 
 def resolve(
@@ -73,10 +76,10 @@ def resolve(
     while name is not None and name not in result.chain and len(result.chain) < MAX_CHAIN:
         result.chain.append(name)
         name = _resolve_name(index, name, qtype, result)
-        if name is not None:
-            result.consulted.append(name)
-            if not is_within(name, index.origin) or (is_in_other_zone is not None and is_in_other_zone(name, qtype)):
-                break
+        if name and (not is_within(name, index.origin) or (is_in_other_zone and is_in_other_zone(name, qtype))):
+            break
+    if result.denial:
+        result.authority.append(_negative_soa(index.rrsets_at(index.origin)[rdtype.SOA]))
     return result
 
 
@@ -104,7 +107,9 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
     result.final_rrsets = sets
     if qtype == rdtype.ANY and sets:
         result.answer += (
-            _with_owner(name, part) for candidate in sets.values() for part in _split_rrsigs_by_ttl(candidate, sets)
+            _with_owner(name, part)
+            for _, candidate in sorted(sets.items())
+            for part in _split_rrsigs_by_ttl(candidate, sets)
         )
         return None
     rrset = sets.get(qtype)
@@ -114,9 +119,9 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
             if owned not in result.answer:  # A DNAME chain can return to the DNAME's owner.
                 result.answer.append(owned)
         if qtype == rdtype.NS:
-            result.additional += _address_rrsets(index, rrset, _ns_targets(rrset, result), result)
+            result.additional += _address_rrsets(index, rrset, _ns_targets(rrset), result)
         elif qtype in SERVICE_TARGET_OFFSETS and len(rrset.rdatas) <= _MAX_SERVICE_RECORDS:
-            targets = dict.fromkeys(_service_targets(index, name, rrset, result))
+            targets = dict.fromkeys(_service_targets(index, name, rrset))
             result.additional += _address_rrsets(index, rrset, targets, result)
         return None
     alias = sets.get(rdtype.CNAME)
@@ -131,11 +136,8 @@ def _split_rrsigs_by_ttl(rrset: RRset, sets: RRsetsByType) -> Iterable[RRset]:
     """Split RRSIGs by the TTL of the RRsets that they cover (RFC 4034 section 3). Other types are unchanged."""
     if rrset.rdtype != rdtype.RRSIG:
         return (rrset,)
-    by_ttl: dict[int, list[bytes]] = {}
-    for rdata in rrset.rdatas:
-        covered = sets.get(int.from_bytes(rdata[:2], "big"), rrset)
-        by_ttl.setdefault(covered.ttl_s, []).append(rdata)
-    return (RRset(rrset.owner, rrset.rdtype, ttl_s, tuple(rdatas)) for ttl_s, rdatas in by_ttl.items())
+    by_ttl = groupby(rrset.rdatas, lambda rdata: sets.get(int.from_bytes(rdata[:2], "big"), rrset).ttl_s)
+    return (RRset(rrset.owner, rrset.rdtype, ttl_s, tuple(rdatas)) for ttl_s, rdatas in by_ttl)
 
 
 def _add_referral(index: ZoneIndex, cut: WireName, result: LookupResult) -> None:
@@ -145,7 +147,7 @@ def _add_referral(index: ZoneIndex, cut: WireName, result: LookupResult) -> None
     servers = index.rrsets_at(cut)[rdtype.NS]
     result.authority.append(servers)
     result.final_rrsets = NO_RRSETS
-    targets = _ns_targets(servers, result)
+    targets = _ns_targets(servers)
     result.glue += _address_rrsets(index, servers, (name for name in targets if is_within(name, cut)), result)
     result.additional += _address_rrsets(index, servers, (name for name in targets if not is_within(name, cut)), result)
 
@@ -166,29 +168,25 @@ def _apply_dname(
     return None if qtype in {rdtype.CNAME, rdtype.ANY} else WireName(target.lower())
 
 
-def negative_soa(soa: RRset) -> RRset:
+def _negative_soa(soa: RRset) -> RRset:
     """Return the SOA for negative answers, with its TTL capped at MINIMUM (RFC 2308 section 3)."""
     minimum_s = int.from_bytes(soa.rdatas[0][-4:], "big")
     return RRset(soa.owner, soa.rdtype, min(soa.ttl_s, minimum_s), soa.rdatas)
 
 
-def _ns_targets(servers: RRset, result: LookupResult) -> list[WireName]:
-    targets = [WireName(rdata.lower()) for rdata in servers.rdatas]
-    result.consulted += targets
-    return targets
+def _ns_targets(servers: RRset) -> list[WireName]:
+    return [WireName(rdata.lower()) for rdata in servers.rdatas]
 
 
-def _service_targets(index: ZoneIndex, owner: WireName, rrset: RRset, result: LookupResult) -> Iterator[WireName]:
+def _service_targets(index: ZoneIndex, owner: WireName, rrset: RRset) -> Iterator[WireName]:
     """Yield the MX, SRV, SVCB or HTTPS targets for which the zone is authoritative."""
     for rdata in rrset.rdatas:
         target = _leading_name(rdata[SERVICE_TARGET_OFFSETS[rrset.rdtype] :])
         if target == b"\0":
             if rrset.rdtype in {rdtype.SVCB, rdtype.HTTPS} and any(rdata[:2]):
                 yield owner  # RFC 9460 section 2.5.2
-        elif target is not None and is_within(target, index.origin):
-            result.consulted.append(target)
-            if not index.is_cut(target) and index.barrier_above(target) is None:
-                yield target
+        elif target and is_within(target, index.origin) and not (index.is_cut(target) or index.barrier_above(target)):
+            yield target
 
 
 def _leading_name(data: bytes) -> WireName | None:

@@ -14,8 +14,6 @@ Value = TypeVar("Value")
 Default = TypeVar("Default")
 
 _MIN_PAGES: Final = 8
-_MISSING: Final = object()
-_TOMBSTONE: Final = object()
 _RESIZE_FACTOR: Final = 4
 """A map is rehashed when its ideal page count exceeds the actual count by this factor."""
 
@@ -114,100 +112,6 @@ class MapEditor(MutableMapping[Key, Value]):
             self._copied_pages.add(number)
             self._pages[number] = self._pages[number].copy()
         return self._pages[number]
-
-
-class OverlayMap(PersistentMap[Key, Value]):
-    """A `PersistentMap` layered over an immutable base mapping. Deletions are stored as tombstones."""
-
-    __slots__ = ("base",)
-
-    def __init__(self, pages: list[dict[Key, Value]], size: int, base: Mapping[Key, Value]) -> None:
-        super().__init__(pages, size)
-        self.base = base
-
-    @classmethod
-    def over(cls, base: Mapping[Key, Value], overlay: Mapping[Key, Value]) -> OverlayMap[Key, Value]:
-        """Combine two mappings, with `overlay` taking precedence."""
-        edit = OverlayEditor(
-            cls(PersistentMap[Key, Value].with_capacity(len(base) + len(overlay)).pages, len(base), base)
-        )
-        edit.update(overlay)
-        return edit.finish()
-
-    def edit(self) -> OverlayEditor[Key, Value]:
-        return OverlayEditor(self)
-
-    def overlay_items(self) -> Iterator[tuple[Key, Value]]:
-        """Yield the entries that do not come from the base."""
-        for page in self.pages:
-            yield from ((key, value) for key, value in page.items() if value is not _TOMBSTONE)
-
-    def overridden_keys(self) -> Iterator[Key]:
-        """Yield the keys that the overlay sets or deletes."""
-        for page in self.pages:
-            yield from page
-
-    def __getitem__(self, key: Key) -> Value:
-        value = self.get(key, _MISSING)
-        if value is _MISSING:
-            raise KeyError(key)
-        return value  # type: ignore[return-value]  # Not the sentinel.
-
-    def get(self, key: Key, /, default: object = None) -> object:  # type: ignore[override]  # Same overloads as above.
-        value = self.pages[hash(key) & self._mask].get(key, _MISSING)
-        if value is _MISSING:
-            return self.base.get(key, default)
-        return default if value is _TOMBSTONE else value
-
-    def __contains__(self, key: object) -> bool:
-        page: dict[object, object] = self.pages[hash(key) & self._mask]  # type: ignore[assignment]  # Read-only use.
-        value = page.get(key, _MISSING)
-        return key in self.base if value is _MISSING else value is not _TOMBSTONE
-
-    def __iter__(self) -> Iterator[Key]:
-        for page in self.pages:
-            yield from (key for key, value in page.items() if value is not _TOMBSTONE)
-        yield from (key for key in self.base if key not in self.pages[hash(key) & self._mask])
-
-
-class OverlayEditor(MapEditor[Key, Value]):
-    __slots__ = ("_base",)
-
-    def __init__(self, before: OverlayMap[Key, Value]) -> None:
-        super().__init__(before)
-        self._base = before.base
-
-    def finish(self) -> OverlayMap[Key, Value]:
-        return OverlayMap(self._pages, self._size, self._base)
-
-    def __getitem__(self, key: Key) -> Value:
-        value = self._pages[hash(key) & self._mask].get(key, _MISSING)
-        if value is _MISSING:
-            return self._base[key]
-        if value is _TOMBSTONE:
-            raise KeyError(key)
-        return value  # type: ignore[return-value]  # Not a sentinel.
-
-    def __setitem__(self, key: Key, value: Value) -> None:
-        self._size += key not in self
-        self._writable_page(key)[key] = value
-
-    def __delitem__(self, key: Key) -> None:
-        if key not in self:
-            raise KeyError(key)
-        if key in self._base:
-            self._writable_page(key)[key] = _TOMBSTONE  # type: ignore[assignment]  # Never returned to callers.
-        else:
-            del self._writable_page(key)[key]
-        self._size -= 1
-
-    def __contains__(self, key: object) -> bool:
-        page: dict[object, object] = self._pages[hash(key) & self._mask]  # type: ignore[assignment]  # Read-only use.
-        value = page.get(key, _MISSING)
-        return key in self._base if value is _MISSING else value is not _TOMBSTONE
-
-    def __iter__(self) -> Iterator[Key]:
-        return iter(self.finish())
 
 
 def _page_count(entries: int) -> int:

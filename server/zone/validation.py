@@ -39,7 +39,7 @@ def validate_zone(zone: ZoneData) -> ZoneIndex:
 
 def validate_changes(index: ZoneIndex, changes: ZoneChanges) -> None:
     """Validate the changed names of a previously valid zone. Raises InvalidZoneError."""
-    if any(rrset.rdtype == rdtype.DNAME for rrset in changes.upserted):
+    if any(rrset.rdtype == rdtype.DNAME and index.child_count(rrset.owner) for rrset in changes.upserted):
         _validate(index, index.sets)  # A new DNAME can invalidate unchanged names below it.
     else:
         _validate(index, {owner: index.rrsets_at(owner) for owner in changes.owners})
@@ -74,10 +74,10 @@ def _check_singleton_types(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByT
 
 
 def _check_below_dname(index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
-    if not index.barriers or not rrsets.keys() - {rdtype.NSEC3, rdtype.RRSIG}:
+    if not rrsets.keys() - {rdtype.NSEC3, rdtype.RRSIG}:
         return None
     for ancestor in index.ancestors(owner):
-        if rdtype.DNAME in index.rrsets_at(ancestor):
+        if index.has(ancestor, rdtype.DNAME):
             return f"{format_name(owner)} is not allowed below the DNAME record of {format_name(ancestor)} (RFC 6672 section 2.4)"
     return None
 

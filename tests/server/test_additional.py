@@ -9,14 +9,8 @@ import dns.query
 import pytest
 
 from server.config import ZoneFile
-from server.plane.factory import PURE_PYTHON_ENV, make_plane
-from server.sources.files import read_zone
-from server.zone.compile import compile_zone, recompile
-from server.zone.index import ZoneChanges
+from server.plane.factory import PURE_PYTHON_ENV
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
-from zonemodel import rdtype
-from zonemodel.name import to_wire
-from zonemodel.rrset import RRset
 
 ZONE = """$TTL 60
 @ SOA host host 1 2 3 4 5
@@ -91,18 +85,3 @@ def test_addresses_rotate_only_if_enabled(file: ZoneFile, rotate: bool) -> None:
             replies = [ask(server, question, dnssec=dnssec, query_id=number) for number in range(4)]
             orders = ["".join(str(each)[-1] for each in reply.answer[-3:]) for reply in replies]
             assert orders == (["123", "231", "312", "123"] if rotate else ["123"] * 4)
-
-
-@pytest.mark.parametrize(
-    ("name", "type_", "rdata"),
-    [("host", rdtype.A, bytes(4)), ("missing", rdtype.A, bytes(4)), ("host", rdtype.NS, b"\0")],
-)
-def test_changed_target_refreshes_dependent_answers(file: ZoneFile, name: str, type_: int, rdata: bytes) -> None:
-    padding = [f"n{number} TXT a" for number in range(30)]  # Keeps the update incremental.
-    file.path.write_text("\n".join([line for line in ZONE.splitlines() if "RRSIG" not in line] + padding))
-    zone = make_plane(config()).catalog.load_file(file.path, file.origin) or read_zone(file)
-    changes = ZoneChanges((RRset(to_wire(f"{name}.z.test"), type_, 60, (rdata,)),))
-    index = zone.index.with_changes(changes)
-    table = recompile(zone, index, changes).table
-    assert table.patch is not None
-    assert dict(table.answers) == dict(compile_zone(index).table.answers)

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from server.answer.compose import MAX_TCP_BYTES
 from server.answer.matcher import Matcher
-from server.answer.responder import COMPUTED_TYPES
+from server.answer.responder import META_TYPES
 from server.protocol.wire import Transport
 from server.zone.catalog import Catalog
 from server.zone.compile import compile_zone
@@ -47,7 +47,7 @@ def queries(draw: st.DrawFn) -> bytes:
     """Generate nearly valid queries with random flags, names, EDNS and mutations."""
     counts = draw(st.sampled_from([(1, 0, 0, 0), (1, 0, 0, 1), (1, 0, 0, 2), (0, 0, 0, 0), (2, 0, 0, 0), (1, 1, 0, 0)]))
     header = struct.pack("!6H", draw(st.integers(0, 65535)), draw(st.integers(0, 65535)), *counts)
-    qtype = draw(st.one_of(st.sampled_from([1, 2, 5, 6, 16, 28, 39, 43, *COMPUTED_TYPES]), st.integers(0, 65535)))
+    qtype = draw(st.one_of(st.sampled_from([1, 2, 5, 6, 16, 28, 39, 43, 46, 255, *META_TYPES]), st.integers(0, 65535)))
     name = draw(st.one_of(st.sampled_from(NAMES), st.binary(max_size=270)))
     qclass = draw(st.sampled_from([1, 1, 1, 3, 255]))
     opt = struct.pack(

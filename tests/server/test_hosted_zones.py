@@ -177,7 +177,7 @@ async def test_internal_error_is_reported_and_previous_snapshot_is_served(
         )
 
 
-def fail(table: object) -> None:
+def fail(*_: object) -> None:
     raise InvalidZoneError("injected failure")
 
 
@@ -296,6 +296,6 @@ async def test_many_zones_are_served(api: FakeHostedApi) -> None:
     for number in range(300):
         api.write(manifest(f"zone-{number}", a("www", f"192.0.2.{number % 256}")))
     async with run_hosted_server(api) as server:
-        await wait_until(lambda: len(server.catalog.tables) == 300, "all zones served")
+        await wait_until(lambda: len(server.catalog.apexes) == 300, "all zones served")
         assert (await query_server(server, "www.zone-77.example")).answer
         await wait_until(lambda: all(api.servers(f"zone-{number}") for number in range(300)), "all zones reported")

@@ -18,14 +18,13 @@ from server.answer.compose import compose
 from server.answer.matcher import Matcher
 from server.config import ZoneFile
 from server.listening.tcp import Connection
-from server.plane.factory import has_native
+from server.plane.factory import PURE_PYTHON_ENV
 from server.protocol.wire import DeferredReply, Transport
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.encode import AnswerEncoder, encode_reply
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.lookup import resolve
-from server.zone.table import COMPUTED, Cover, Node
 from server.zone.validation import validate_zone
 from tests.server.client import framed, read_framed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
@@ -34,8 +33,6 @@ from zonemodel.name import WireName, from_labels
 from zonemodel.rdtype import ANY
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import format_zone_file
-
-Compiler = Callable[[ZoneData], Zone]
 
 CUT = from_labels([b"cut", *APEX_LABELS])
 MAX_MESSAGE_BYTES = 65535
@@ -61,39 +58,8 @@ def shared_target_zone(count: int, *more: RRset) -> ZoneData:
     return ZoneData(APEX, (soa(1), apex_ns(), addresses(BIG, count), *more, *aliases, *cuts))
 
 
-def compile_native(data: ZoneData) -> Zone:
-    """Compile with native code, asserting that only the apex is left to Python."""
-    from server.plane.catalog import bulk_load_records, get_bulk
-
-    records = [(each.owner, each.rdtype, each.ttl_s, rdata) for each in data.rrsets for rdata in each.rdatas]
-    zone = bulk_load_records(APEX, records) or pytest.fail("The native loader declined the zone.")
-    bulk = get_bulk(zone.table.nodes) or pytest.fail("The table is not backed by a native zone.")
-    assert {owner for owner, *_ in bulk.uncompiled_rrsets()} == {APEX}
-    return zone
-
-
 def compile_python(data: ZoneData) -> Zone:
     return compile_zone(validate_zone(data))
-
-
-NATIVE = pytest.param(
-    compile_native, marks=pytest.mark.skipif(not has_native(), reason="the native data plane is not built")
-)
-COMPILERS = pytest.mark.parametrize("compiler", [compile_python, NATIVE])
-
-
-def precompiled_bytes(zone: Zone) -> int:
-    """Return the total size of a zone's precompiled answers."""
-    nodes = zone.table.nodes.values()
-    answers = (*zone.table.answers.values(), *(each for node in nodes for each in (node.default, node.below.default)))
-    return sum(len(answer.body) for answer in answers)
-
-
-def assert_same_tables(zone: Zone, expected: Zone) -> None:
-    answers = dict(zone.table.answers)
-    assert answers == dict(expected.table.answers)
-    assert dict(zone.table.nodes) == dict(expected.table.nodes)
-    assert all(answer is COMPUTED for answer in answers.values() if answer == COMPUTED)
 
 
 def zone_data(servers: tuple[WireName, ...], sets: tuple[RRset, ...]) -> ZoneData:
@@ -104,10 +70,9 @@ def referral(zone: Zone, limit: int) -> dns.message.Message:
     """Build the referral for a name below the cut, limited to `limit` octets."""
     name = from_labels([b"www", b"cut", *APEX_LABELS])
     question = name + bytes((0, 1, 0, 1))
-    assert zone.table.nodes[CUT].below.default is COMPUTED
-    answer = encode_reply(resolve(zone.index, name, A), name, name, exact=True)
+    answer = encode_reply(resolve(zone.index, name, A), name)
     remaining = limit - 12 - len(question)
-    body, heads = answer.body_for(len(name)), answer.headers
+    body, heads = answer.body, answer.headers
     if len(body) > remaining:
         trim = next((trim for trim in answer.trims if trim.size <= remaining), None)
         if trim is None:
@@ -126,17 +91,6 @@ def test_wildcard_provides_glue_for_many_name_servers() -> None:
     assert all(len(rrset) == len(wild.rdatas) for rrset in found.additional)
 
 
-def test_referral_moves_to_slow_path_when_glue_grows() -> None:
-    servers = tuple(sorted(from_labels([b"ns%d" % number, *APEX_LABELS]) for number in range(300)))
-    zone = compile_zone(validate_zone(zone_data(servers, ())))
-    wild = addresses(from_labels([b"*", *APEX_LABELS]), 300)
-    changes = ZoneChanges((wild,))
-    index = zone.index.with_changes(changes)
-    later = recompile(zone, index, changes)
-    assert later.table.nodes == compile_zone(index).table.nodes
-    assert later.table.nodes[CUT] == Node(COMPUTED, Cover(b"", COMPUTED))
-
-
 def test_oversized_required_glue_sets_tc() -> None:
     sets = tuple(addresses(from_labels([b"ns%d" % number, b"cut", *APEX_LABELS]), 4000) for number in range(17))
     zone = compile_zone(validate_zone(zone_data(tuple(each.owner for each in sets), sets)))
@@ -149,7 +103,7 @@ def test_encoding_of_huge_any_answer_stops_at_limit() -> None:
     sets = (RRset(owner, rdtype, 60, data) for rdtype in range(65280, 65300))
     index = validate_zone(ZoneData(APEX, (soa(1), apex_ns(), *sets)))
     for size_limit in (512, 1232, MAX_MESSAGE_BYTES):
-        answer = encode_reply(resolve(index, owner, ANY), owner, owner, exact=True, max_octets=size_limit)
+        answer = encode_reply(resolve(index, owner, ANY), owner, max_octets=size_limit)
         assert size_limit < len(answer.body) < size_limit + 20
 
 
@@ -179,47 +133,8 @@ class CountingIndex:
         return getattr(self._index, name)
 
 
-def test_referrals_and_cnames_are_precompiled_only_up_to_size_limit() -> None:
-    zone = compile_zone(validate_zone(shared_target_zone(256)))
-    assert not {zone.table.answers[owner + bytes((0, A))] for owner in ALIASES} & {COMPUTED}
-    longer = compile_zone(validate_zone(shared_target_zone(257)))
-    assert {longer.table.answers[owner + bytes((0, A))] for owner in ALIASES} == {COMPUTED}
-    assert {longer.table.nodes[owner].default for owner in CUTS} == {COMPUTED}
-
-
-@COMPILERS
-def test_large_rrset_is_not_copied_for_each_dependent_name(compiler: Compiler) -> None:
-    few, many = compiler(shared_target_zone(1)), compiler(shared_target_zone(4000))
-    rrset_bytes = 16 * 4000
-    assert rrset_bytes < precompiled_bytes(many) < precompiled_bytes(few) + rrset_bytes
-
-
-@pytest.mark.slow
-@COMPILERS
-def test_precompiled_size_limit_covers_all_types_of_cname(compiler: Compiler) -> None:
-    sets = [RRset(BIG, TXT, 60, tuple(b"\xf0" + bytes((number,)) * 240 for number in range(8)))]
-    sets += [RRset(BIG, rdtype, 60, (bytes(rdtype * 10),)) for rdtype in (13, 29, 33, 44, 52, 64, 65)]
-    zone = compiler(shared_target_zone(3, *sets))
-    for owner in ALIASES:
-        precompiled = {
-            key: each for key, each in zone.table.answers.items() if key[:-2] == owner and each is not COMPUTED
-        }
-        assert owner + bytes((0, A)) in precompiled
-        assert 2048 < sum(len(each.body) for each in precompiled.values()) < 4096 + len(precompiled) * 30
-
-
-@COMPILERS
-@pytest.mark.parametrize("counts", [(256, 257, 4000, 256), (4000, 1), (1, 4000, 4000)])
-def test_rrset_update_recompiles_all_dependent_names(compiler: Compiler, counts: tuple[int, ...]) -> None:
-    zone = compiler(shared_target_zone(counts[0]))
-    for count in counts[1:]:
-        changes = ZoneChanges((addresses(BIG, count),))
-        zone = recompile(zone, zone.index.with_changes(changes), changes)
-        assert_same_tables(zone, compile_python(shared_target_zone(count)))
-
-
 def chains(draw: Callable[..., int]) -> Iterator[RRset]:
-    """Generate RRsets near the precompilation size limit, and CNAMEs and delegations that refer to them."""
+    """Generate large RRsets, and CNAMEs and delegations that refer to them."""
     for number in range(3):
         owner, deep = below_apex(b"host%d" % number), below_apex(b"ns", b"cut%d" % number)
         yield addresses(owner, draw(st.sampled_from([1, 100, 254, 255, 256, 257])))
@@ -244,22 +159,10 @@ def zones_near_limit(draw: st.DrawFn) -> ZoneData:
     return ZoneData(APEX, (soa(1), apex_ns(), *chains(draw)))
 
 
-@pytest.mark.skipif(not has_native(), reason="the native data plane is not built")
-@settings(deadline=None)
-@given(zones_near_limit())
-def test_native_and_python_compilers_apply_same_size_limit(data: ZoneData) -> None:
-    from server.plane.catalog import bulk_load_records
-
-    records = [(each.owner, each.rdtype, each.ttl_s, rdata) for each in data.rrsets for rdata in each.rdatas]
-    zone = bulk_load_records(APEX, records) or pytest.fail("The native loader declined the zone.")
-    assert_same_tables(zone, compile_python(data))
-
-
 @settings(deadline=None)
 @given(zones_near_limit(), st.integers(512, 8192))
 def test_stopping_encoding_early_does_not_change_response(data: ZoneData, limit: int) -> None:
     index = validate_zone(data)
-    soa = compile_python(data).table.soa
     owners = [below_apex(*above, b"%s%d" % (label, number)) for above, label in KINDS for number in range(3)]
     for owner, qtype in product((*owners, APEX), (A, NS, ANY)):
         packet = bytes(12) + owner + bytes((0, qtype, 0, 1))
@@ -267,10 +170,7 @@ def test_stopping_encoding_early_does_not_change_response(data: ZoneData, limit:
             compose(
                 packet,
                 len(packet),
-                encode_reply(
-                    resolve(index, owner, qtype, None, size_limit), owner, owner, exact=True, max_octets=size_limit
-                ),
-                soa,
+                encode_reply(resolve(index, owner, qtype, None, size_limit), owner, max_octets=size_limit),
                 0,
                 b"",
                 limit,
@@ -323,7 +223,8 @@ def trigger_idle_timeout(connection: Connection) -> None:
     connection._check_idle()
 
 
-def test_large_tcp_answer_does_not_block_later_queries(tmp_path: Path) -> None:
+def test_large_tcp_answer_does_not_block_later_queries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(PURE_PYTHON_ENV, "1")
     path = tmp_path / "zone"
     servers = tuple(below_apex(b"ns%d" % number, b"cut") for number in range(1000))
     path.write_text(format_zone_file(zone_data(servers, tuple(addresses(server, 1) for server in servers))))

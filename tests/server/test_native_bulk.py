@@ -2,25 +2,22 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Mapping
 from pathlib import Path
 from random import Random
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from kube.objects import ObjectKey
 from server.plane.factory import has_native
 from server.sources.files import read_zone
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader, parse_line
-from server.sources.hosted.store import SnapshotStore
 from server.transfer.record import soa_record, zone_records
 from server.transfer.secondary import compile_axfr
 from server.zone.compile import Zone, compile_zone, recompile
-from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.index import ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
 from tests.effort import effort
 from tests.server import zone_strategy
@@ -35,8 +32,7 @@ if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
 from server.config import ZoneFile
-from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_records, bulk_load_snapshot, get_bulk
-from server.zone.persistent import OverlayMap
+from server.plane.catalog import NativeCatalog, bulk_load_file, bulk_load_records, bulk_load_snapshot
 
 Key = TypeVar("Key")
 
@@ -144,11 +140,9 @@ def check_bulk_load(path: Path) -> bool:
 def assert_same_zone(zone: Zone, expected: Zone) -> None:
     assert zone.index.origin == expected.index.origin
     assert_same_mapping(zone.index.sets, expected.index.sets)
-    assert_same_mapping(zone.index.children, expected.index.children)
-    assert_same_mapping(zone.index.barriers, expected.index.barriers)
-    assert_same_mapping(zone.table.answers, expected.table.answers)
-    assert_same_mapping(zone.table.nodes, expected.table.nodes)
-    assert zone.table.soa == expected.table.soa
+    for owner in expected.index.sets:
+        for name in (owner, *expected.index.ancestors(owner)):
+            assert zone.index.child_count(name) == expected.index.child_count(name)
 
 
 @pytest.mark.parametrize("path", sorted(Path(ZONES).glob("*.zone")), ids=lambda path: path.stem)
@@ -222,8 +216,7 @@ def test_bulk_loaded_zone_matches_python_after_edits(tmp_path: Path, zone: ZoneD
         native = recompile(native, native.index.with_changes(changes), changes)
         python = recompile(python, python.index.with_changes(changes), changes)
         zone = updated
-        assert native.index == python.index
-        assert (native.table.answers, native.table.nodes) == (python.table.answers, python.table.nodes)
+        assert_same_zone(native, python)
 
 
 OWNERS = st.sampled_from(
@@ -300,93 +293,12 @@ def test_bulk_load_matches_python_for_random_snapshots(record_sets: list[dict[st
         assert_same_zone(actual, expected)
 
 
-def make_snapshot(serial: int, sets: list[dict[str, object]]) -> SnapshotContent:
-    header = SnapshotHeader(
-        Fqdn("z.test"), serial, SOA(mname="ns.o.test", rname="host.z.test"), (NameServer(name="ns.o.test"),), Transfer()
-    )
-    page = PageLines.from_lines(sorted(map(encode_canonical, sets)))
-    return SnapshotContent(header, page.digest, {page.digest: page})
-
-
-def host(name: str, address: str = "192.0.2.1") -> dict[str, object]:
-    return {"name": name, "ttl": 60, "type": "A", "a": {"addresses": [address]}}
-
-
-def make_cname_snapshot(serial: int, target: str, aliases: int) -> SnapshotContent:
-    sets: list[dict[str, object]] = [
-        {"name": f"a{number}", "ttl": 60, "type": "CNAME", "cname": {"target": "big.z.test"}}
-        for number in range(aliases)
-    ]
-    return make_snapshot(serial, [*sets, host("big", target)])
-
-
-@pytest.fixture
-def ran_in_thread(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
-    """Record whether each `recompile` call runs in a background thread."""
-    seen: list[bool] = []
-
-    def recording_recompile(*args: object) -> Zone:
-        seen.append(threading.current_thread() is not threading.main_thread())
-        return recompile(*args)  # type: ignore[arg-type]  # Arguments are passed through.
-
-    monkeypatch.setattr("server.sources.hosted.store.recompile", recording_recompile)
-    return seen
-
-
-@pytest.mark.parametrize(("aliases", "full_reload"), [(10, False), (2000, True)])
-async def test_edit_triggers_bulk_reload_only_when_many_cnames_depend_on_it(
-    aliases: int, full_reload: bool, ran_in_thread: list[bool]
-) -> None:
-    catalog, key = NativeCatalog(1232, 1), ObjectKey("n", "z")
-    catalog.complete = True
-    store = SnapshotStore(catalog, lambda _: None)
-    await store.replace(key, make_cname_snapshot(1, "192.0.2.1", aliases))
-    (first,) = store
-    edited = make_cname_snapshot(2, "192.0.2.2", aliases)
-    await store.replace(key, edited)
-    (second,) = store
-    assert ran_in_thread == ([] if full_reload else [False])
-    assert_same_zone(second.zone, compile_zone(validate_zone(edited.zone_data())))
-    delta = second.zone.delta
-    assert delta is not None
-    assert delta.base_soa is first.zone.index.rrsets_at(zone_strategy.APEX)[6]
-    assert delta.owners == {zone_strategy.APEX, from_labels([b"big", *zone_strategy.APEX_LABELS])}
-    packet = bytes.fromhex("000100000001000000000000") + from_labels([b"a7", *zone_strategy.APEX_LABELS]) + b"\0\1\0\1"
-    reply = catalog.native.answer(packet, "192.0.2.1", False)
-    assert reply is not None
-    assert reply.endswith(bytes((192, 0, 2, 2)))
-
-
-async def test_delegation_change_recompiles_in_thread_only_when_it_covers_unchanged_names(
-    ran_in_thread: list[bool], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("server.sources.hosted.store._MAX_INLINE_LINES", 3)
-    store, key = SnapshotStore(NativeCatalog(1232, 1), lambda _: None), ObjectKey("n", "z")
-    hosts = [host(f"h{number}") for number in range(600)]
-    glue = host("ns.sub")
-    cut: dict[str, object] = {"name": "sub", "ttl": 60, "type": "NS", "ns": {"nameServers": ["ns.sub.z.test"]}}
-    await store.replace(key, make_snapshot(1, hosts))
-    for serial, more, expect_thread in (
-        (2, [glue, cut], False),
-        (3, [], False),
-        (4, [glue], False),
-        (5, [glue, cut], True),
-        (6, [glue], True),
-    ):
-        content = make_snapshot(serial, hosts + more)
-        await store.replace(key, content)
-        assert ran_in_thread.pop() is expect_thread, serial
-        (served,) = store
-        assert_same_zone(served.zone, compile_zone(validate_zone(content.zone_data())))
-
-
 def test_catalog_answers_from_bulk_loaded_zone(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(ZONE_HEADER + "www 60 A 192.0.2.2\nalias CNAME www\n*.w TXT any\n")
     catalog = NativeCatalog(1232, 1)
     zone = catalog.load_file(path, None)
     assert zone is not None
-    assert isinstance(zone.index.sets, OverlayMap)
     catalog.prepare(zone)
     catalog.replace(zone)
     reference = NativeCatalog(1232, 1)
@@ -441,7 +353,7 @@ def test_delegations_cnames_and_wildcards_compile_as_in_python(
         assert_same_zone(native, compile_zone(ZoneIndex.from_zone(zone)))
 
 
-def test_bulk_load_leaves_only_apex_of_typical_zone_to_python(tmp_path: Path) -> None:
+def test_typical_zone_loads_natively(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(
         ZONE_HEADER
@@ -451,10 +363,6 @@ def test_bulk_load_leaves_only_apex_of_typical_zone_to_python(tmp_path: Path) ->
         + "no CNAME missing\n*.w TXT any\nw A 192.0.2.3\n*.empty A 192.0.2.4\np PTR Www\n_sip._tcp SRV 1 2 3 www\nto-empty CNAME empty\n"
     )
     assert check_bulk_load(path)
-    zone = bulk_load_file(path, None) or pytest.fail("the zone file was not loaded natively")
-    bulk = get_bulk(zone.table.nodes) or pytest.fail("the zone is not backed by native tables")
-    assert {owner for owner, *_ in bulk.uncompiled_rrsets()} == {zone.index.origin}
-    assert not bulk.uncompiled_empty_non_terminals()
 
 
 @settings(deadline=None, max_examples=effort(50, full=200))
@@ -512,78 +420,7 @@ def test_bulk_loaded_and_python_compiled_zones_give_same_responses(
             assert reply == reference.native.answer(packet, "192.0.2.1", False)
 
 
-def test_unavailable_zone_is_restored_without_iterating_over_names(monkeypatch: pytest.MonkeyPatch) -> None:
-    """`prepare` does the conversion, even for an edited version, so `replace` does not block the event loop."""
-    hosts = [
-        RRset(from_labels([b"h%d" % number, *zone_strategy.APEX_LABELS]), 1, 60, (bytes(4),)) for number in range(50)
-    ]
-    index = ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns(), *hosts)))
-    catalog = NativeCatalog(1232, 1)
-    zone = catalog.load_records(zone_strategy.APEX, [soa_record(index), *zone_records(index)])
-    assert zone is not None
-    changes = ZoneChanges((zone_strategy.soa(2),), ((hosts[0].owner, 1),))
-    edited = recompile(zone, zone.index.with_changes(changes), changes)
-    monkeypatch.setattr(OverlayMap, "__iter__", None)
-    for version in (zone, edited):
-        catalog.mark_unavailable(zone_strategy.APEX)
-        catalog.prepare(version)
-        with monkeypatch.context() as patched:
-            patched.setattr(NativeCatalog, "_build_content", None)
-            catalog.replace(version)
-        packet = b"\0\1\0\0\0\1\0\0\0\0\0\0" + hosts[0].owner + b"\0\1\0\1"
-        reply = catalog.native.answer(packet, "192.0.2.1", False)
-        assert reply is not None
-        assert reply[3] == (0 if version is zone else 3)
-
-
-def test_large_patch_is_converted_in_prepare_instead_of_replace(monkeypatch: pytest.MonkeyPatch) -> None:
-    catalog = NativeCatalog(1232, 1)
-    big = from_labels([b"big", *zone_strategy.APEX_LABELS])
-    aliases = [from_labels([b"a%d" % number, *zone_strategy.APEX_LABELS]) for number in range(400)]
-    sets = [zone_strategy.soa(1), zone_strategy.apex_ns(), RRset(big, 1, 60, (bytes(4),))]
-    hosts = [from_labels([b"h%d" % number, *zone_strategy.APEX_LABELS]) for number in range(600)]
-    sets += [RRset(each, 1, 60, (bytes(4),)) for each in hosts]
-    index = ZoneIndex.from_zone(
-        ZoneData(zone_strategy.APEX, (*sets, *(RRset(each, 5, 60, (big,)) for each in aliases)))
-    )
-    zone = catalog.load_records(zone_strategy.APEX, [soa_record(index), *zone_records(index)])
-    assert zone is not None
-    catalog.replace(zone)
-    changes = ZoneChanges((zone_strategy.soa(2), RRset(big, 1, 60, (b"\7\7\7\7",))))
-    edited = recompile(zone, zone.index.with_changes(changes), changes)
-    catalog.prepare(edited)
-    with monkeypatch.context() as patched:
-        patched.setattr(NativeCatalog, "_build_content", None)
-        patched.setattr(NativeCatalog, "_patch", None)
-        catalog.replace(edited)
-    packet = b"\0\1\0\0\0\1\0\0\0\0\0\0" + aliases[7] + b"\0\1\0\1"
-    assert (catalog.native.answer(packet, "192.0.2.1", False) or b"").endswith(b"\7\7\7\7")
-    catalog.prepare(edited)
-    sets = [RRset(big, each.rdtype, 60, each.rdatas) for each in (zone_strategy.soa(1), zone_strategy.apex_ns())]
-    catalog.replace(compile_zone(ZoneIndex.from_zone(ZoneData(big, tuple(sets)))))
-    assert catalog.native.answer(packet, "192.0.2.1", False) is None  # Python answers cross-zone CNAMEs.
-
-
-def test_prepared_zone_cache_tolerates_concurrent_eviction(monkeypatch: pytest.MonkeyPatch) -> None:
-    class RacingDict(dict[int, Any]):
-        """A dict that behaves as if another thread always removed the key first."""
-
-        def pop(self, version: int, *default: object) -> object:
-            super().pop(version, None)
-            return super().pop(version, *default)
-
-    catalog = NativeCatalog(1232, 1)
-    monkeypatch.setattr(catalog, "_prepared", RacingDict())
-    for _ in range(9):
-        catalog.prepare(
-            compile_zone(
-                ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
-            )
-        )
-    assert len(catalog._prepared) == 4
-
-
-def test_bulk_load_falls_back_on_panic() -> None:
+def test_bulk_load_falls_back_on_truncated_rdata() -> None:
     index = ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
     owner = from_labels([b"mail", *zone_strategy.APEX_LABELS])
     broken = (owner, zone_strategy.MX, 60, b"\0")  # Truncated RDATA, which validation normally rejects.

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from dataclasses import replace
+from collections.abc import Callable
+from itertools import product
 from pathlib import Path
-from types import SimpleNamespace
+from random import Random
 
+import dns.dnssec
+import dns.name
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -21,11 +23,14 @@ from server.protocol.wire import DeferredReply, Reply, Transport
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.validation import InvalidZoneError
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
 from tests.server.test_fuzz import queries
+from tests.server.test_long_referrals import zones_near_limit
 from zonemodel.name import WireName, from_labels
+from zonemodel.rdtype import ANY, NSEC, NSEC3, NSEC3PARAM, RRSIG
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
@@ -33,7 +38,7 @@ if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
 from server._native import Limiter, MessageWriter
-from server.plane.catalog import NativeCatalog, NativePanicError
+from server.plane.catalog import NativeCatalog
 from server.plane.native import NativeMatcher
 
 NATIVE_SOURCES = Path(__file__).parents[2] / "server/native/src"
@@ -48,6 +53,7 @@ OPTS = (
     b"\0\0\x29\xff\xff\0\0\x80\0\0\0",
     b"\0\0\x29\x04\xd0\0\0\0\0\0\x0c\0\x0a\0\x08cookie!!",
 )
+DO_OPTS = (OPTS[2], OPTS[4])
 FAST_PATH_OPTIONS = (
     b"\0\x0a\0\x08cookie!!",
     b"\0\x0a\0\x10cookie!!another!",
@@ -66,12 +72,22 @@ class MatcherPair:
         self.cookies = ServerCookies()
         policy = AnswerPolicy(payload_bytes, OptionHandler(self.cookies))
         self.python, self.native = Catalog(), NativeCatalog(payload_bytes, 1)
-        self._matchers = Matcher(self.python, policy), NativeMatcher(self.native, policy)
+        self._matchers = Matcher(self.python, policy), Matcher(self.native, policy)
+        self.cookies.subscribe(self.native.native.set_cookie_secrets)
         self.native_responses = 0
 
     def replace(self, zone: Zone) -> None:
         self.python.replace(zone)
-        self.native.replace(zone)
+        self.native.replace(Zone(zone.index))  # A copy, so that the reference keeps its Python index.
+
+    def edit(self, apex: WireName, changes: ZoneChanges) -> None:
+        for catalog in (self.python, self.native):
+            catalog.replace(Zone(catalog.zones[apex].index.with_changes(changes)))
+
+    def assert_native_response(self, packet: bytes) -> None:
+        before = self.native_responses
+        self.assert_same_response(packet)
+        assert self.native_responses == before + 2, packet.hex()
 
     def complete(self) -> None:
         self.python.complete = self.native.complete = True
@@ -90,8 +106,8 @@ class MatcherPair:
     def _answers(self, packet: bytes, transport: Transport) -> tuple[Reply, Reply, Reply]:
         native = self.native.native.answer(packet, CLIENT, transport is Transport.TCP)
         replies = (each.answer(packet, CLIENT, transport) for each in self._matchers)
-        python, combined = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
-        return native, combined, python
+        python, slow_path = (reply.compute() if isinstance(reply, DeferredReply) else reply for reply in replies)
+        return native, slow_path, python
 
 
 def make_query(name: bytes, qtype: int, opt: bytes = b"", flags: bytes = b"\x01\x00") -> bytes:
@@ -114,22 +130,66 @@ def loaded_pair() -> MatcherPair:
     return pair
 
 
-def test_matchers_agree_on_all_names_and_types_in_fixture_zones(loaded_pair: MatcherPair) -> None:
-    before = loaded_pair.native_responses
-    query_count = 0
-    for zone in fixture_zones():
-        names = {*zone.index.children, *(b"\x01q" + name for name in zone.index.children)}
-        names |= {b"\x01x\x02Yz" + name for name in zone.index.children}
-        for name in names:
-            if len(name) > 255:
-                continue
-            types = {*zone.index.rrsets_at(WireName(name)), *QTYPES}
-            for number, qtype in enumerate(sorted(types)):
-                loaded_pair.assert_same_response(
-                    make_query(name.upper() if number % 2 else name, qtype, OPTS[(number + len(name)) % len(OPTS)])
-                )
-                query_count += 2
-    assert loaded_pair.native_responses - before > query_count // 2
+@pytest.mark.parametrize("path", sorted(ZONES.glob("*.zone")), ids=lambda path: path.stem)
+def test_all_names_and_types_in_fixture_zones_are_answered_natively(loaded_pair: MatcherPair, path: Path) -> None:
+    zone = read_zone_file(path, None)
+    index, opts = ZoneIndex.from_zone(zone), DO_OPTS if "signed" in path.name else OPTS
+    for name in {*zone_strategy.names_around(zone), *index.sets}:
+        for number, qtype in enumerate(sorted({*index.rrsets_at(name), *QTYPES}) if len(name) <= 255 else ()):
+            opt = opts[(number + len(name)) % len(opts)]
+            loaded_pair.assert_native_response(make_query(name.upper() if number % 2 else name, qtype, opt))
+
+
+def with_dnssec(zone: ZoneData, denial: int, keep: Callable[[], bool] = lambda: True) -> ZoneData:
+    """Add placeholder signatures, and NSEC or NSEC3 records for the names that `keep` selects."""
+    parameters, rrsets = b"\1\0\0\2\1\xab", list(zone.rrsets)
+    for name in sorted(ZoneIndex.from_zone(zone).children):
+        label = dns.dnssec.nsec3_hash(dns.name.from_wire(name, 0)[0], b"\xab", 2, 1).lower().encode()
+        owner = WireName(b"\x20" + label + zone.origin) if denial == NSEC3 else name
+        rrsets += [RRset(owner, denial, 30, (parameters,))] if keep() else []
+    rrsets += [RRset(zone.origin, NSEC3PARAM, 0, (parameters,))] if denial == NSEC3 else []
+    for owner, sets in ZoneIndex.from_zone(ZoneData(zone.origin, tuple(rrsets))).sets.items():
+        rrsets.append(RRset(owner, RRSIG, 5, tuple(type_.to_bytes(2, "big") + bytes(60) for type_ in sets)))
+    return ZoneData(zone.origin, tuple(rrsets))
+
+
+@settings(deadline=None, max_examples=effort(20, full=300))
+@given(zone_strategy.zones, zone_strategy.zones, st.integers())
+def test_edited_signed_zones_are_answered_natively(before: ZoneData, after: ZoneData, seed: int) -> None:
+    pair, rng = MatcherPair(), Random(seed)
+    before, after = (
+        with_dnssec(each, rng.choice((NSEC, NSEC3)), lambda: rng.random() < 0.8) for each in (before, after)
+    )
+    pair.replace(Zone(ZoneIndex.from_zone(before)))
+    pair.edit(after.origin, zone_strategy.changes_between(before, after))
+    for name in zone_strategy.names_around(after):
+        for qtype in rng.sample((*zone_strategy.TYPES, RRSIG, NSEC, ANY), 4):
+            pair.assert_native_response(make_query(name, qtype, rng.choice(DO_OPTS)))
+
+
+@pytest.mark.parametrize("denial", [NSEC, NSEC3])
+def test_denials_stay_correct_while_zone_grows_and_shrinks(denial: int) -> None:
+    pair, rng = MatcherPair(), Random(1)
+    labels = (bytes(rng.choices(b"\0\1\2a\xff", k=rng.randint(1, 12))) for _ in range(900))
+    names = [from_labels([label, *zone_strategy.APEX_LABELS]) for label in dict.fromkeys(labels)]
+    before = ZoneData(zone_strategy.APEX, (zone_strategy.soa(1),))
+    pair.replace(Zone(ZoneIndex.from_zone(before)))
+    for count in (500, 2):
+        hosts = (RRset(name, 1, 60, (bytes(4),)) for name in names[:count])
+        after = with_dnssec(ZoneData(before.origin, (zone_strategy.soa(count), *hosts)), denial)
+        pair.edit(after.origin, zone_strategy.changes_between(before, after))
+        before = after
+        for name in names[::5]:
+            pair.assert_native_response(make_query(name, 16, DO_OPTS[1]))
+
+
+@settings(deadline=None, max_examples=effort(5, full=100))
+@given(zones_near_limit())
+def test_large_answers_are_truncated_natively(zone: ZoneData) -> None:
+    pair = MatcherPair(4096)
+    pair.replace(Zone(ZoneIndex.from_zone(with_dnssec(zone, NSEC))))
+    for name, qtype in product({rrset.owner for rrset in zone.rrsets}, (1, 15, ANY)):
+        pair.assert_native_response(make_query(name, qtype, DO_OPTS[1]))
 
 
 @settings(max_examples=effort(100, full=400), deadline=None)
@@ -156,7 +216,7 @@ def test_matchers_agree_on_random_zones(zone: ZoneData, opt: bytes, complete: bo
         pair.complete()
     for name in (*zone_strategy.names_around(zone), zone_strategy.OUTSIDE, b"\0"):
         for qtype in zone_strategy.TYPES:
-            pair.assert_same_response(make_query(name, qtype, opt))
+            pair.assert_native_response(make_query(name, qtype, opt))
 
 
 @settings(deadline=None)
@@ -170,12 +230,11 @@ def test_matchers_agree_after_incremental_updates(zone: ZoneData, edits: list[RR
         updated = zone_strategy.apply_edit(zone, edit)
         if updated is None:
             continue
-        changes = zone_strategy.changes_between(zone, updated)
-        served, zone = recompile(served, served.index.with_changes(changes), changes), updated
-        pair.replace(served)
+        pair.edit(zone.origin, zone_strategy.changes_between(zone, updated))
+        zone = updated
     for name in zone_strategy.names_around(zone):
         for qtype in zone_strategy.TYPES:
-            pair.assert_same_response(make_query(name, qtype))
+            pair.assert_native_response(make_query(name, qtype))
 
 
 def with_options(options: bytes) -> bytes:
@@ -256,11 +315,11 @@ def test_native_query_counts_match_python() -> None:
             NativeMatcher(pair.native).answer(packet, CLIENT)
     pair.native.sync_counters()
     assert pair.native.out_of_zone_counts == pair.python.out_of_zone_counts
-    assert pair.native.tables[zone_strategy.APEX].query_counts == pair.python.tables[zone_strategy.APEX].query_counts
+    assert pair.native.query_counts == pair.python.query_counts
 
 
 def computed_zone() -> Zone:
-    """Build a zone whose answers cannot be precompiled, because they are too large or depend on the QNAME."""
+    """Build a zone whose answers are very large or depend on the QNAME."""
 
     def name(*labels: bytes) -> WireName:
         return from_labels([*labels, *zone_strategy.APEX_LABELS])
@@ -297,37 +356,7 @@ def test_matchers_agree_on_computed_answers_with_any_edns_option(owner: bytes) -
             pair.assert_same_response(
                 make_query(from_labels([*variant.split(b"."), *zone_strategy.APEX_LABELS]), zone_strategy.A, opt)
             )
-    assert pair.native_responses == 0
-
-
-class PanickingAnswer:
-    """A fake answer that causes a Rust panic when read, because PyO3 resumes a PanicException as a panic."""
-
-    def __init__(self, panic: type[BaseException]) -> None:
-        self._panic = panic
-
-    def __getattr__(self, name: str) -> object:
-        raise self._panic("injected failure")
-
-
-def make_panicking_answer(catalog: NativeCatalog) -> PanickingAnswer:
-    """Build the fake with this extension's PanicException. Each PyO3 extension defines its own."""
-    for kind in subclasses(BaseException):
-        if kind.__name__ == "PanicException":
-            result = PanickingAnswer(kind)
-            try:
-                catalog.native.prepare([{b"\0\0\1": result}], [{b"\0": result}])  # type: ignore[dict-item]  # injected failure
-            except RuntimeError:
-                return result
-            except kind:
-                continue  # This class belongs to another extension.
-    pytest.fail("the extension's PanicException class was not found")
-
-
-def subclasses(kind: type[BaseException]) -> Iterator[type[BaseException]]:
-    for each in kind.__subclasses__():
-        yield each
-        yield from subclasses(each)
+    assert pair.native_responses == 4 * (len(opts) - len(SLOW_PATH_OPTIONS))
 
 
 def make_zone(*labels: bytes) -> Zone:
@@ -337,75 +366,19 @@ def make_zone(*labels: bytes) -> Zone:
     return compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
 
 
-@pytest.mark.parametrize("fails", ["put", "prepare", "patch"])
-def test_panic_during_update_raises_and_keeps_previous_version(fails: str) -> None:
-    pair = MatcherPair()
-    pair.complete()
-    served = make_zone(b"www")
+def test_rejected_update_keeps_previous_version() -> None:
+    pair, served = MatcherPair(), make_zone(b"www")
     pair.replace(served)
-    result = make_panicking_answer(pair.native)
-    owner = from_labels([b"b", b"www", *zone_strategy.APEX_LABELS])
-    changes = ZoneChanges((RRset(owner, 1, 60, (b"\x0a\0\0\2",)),))
-    updated = recompile(served, served.index.with_changes(changes), changes)
-    if fails == "put":
-        table = replace(make_zone(b"b", b"www").table, soa=result)  # type: ignore[arg-type]  # injected failure
-    else:
-        answers = updated.table.answers.edit()
-        answers[owner + b"\0\1"] = result  # type: ignore[assignment]  # injected failure
-        patch = updated.table.patch if fails == "patch" else None
-        table = replace(updated.table, answers=answers.finish(), patch=patch)
-    broken = replace(updated, table=table)
-    assert (table.patch is not None) is (fails == "patch")
-    with pytest.raises(NativePanicError, match=r"zone z\.test\.: injected failure"):
-        pair.native.replace(broken)
-    packets = [make_query(name, qtype) for name in (served.index.origin, owner, owner[2:]) for qtype in (1, 6, 16)]
-    for packet in packets:
-        pair.assert_same_response(packet)
-    assert pair.native_responses == 2 * len(packets)
-    assert pair.native.zones[served.index.origin] is served
-    pair.replace(recompile(served, served.index.with_changes(changes), changes))
-    for packet in packets:
-        pair.assert_same_response(packet)
-    assert pair.native_responses == 4 * len(packets)
-
-
-def test_load_records_falls_back_when_conversion_panics(monkeypatch: pytest.MonkeyPatch) -> None:
-    catalog = NativeCatalog(PAYLOAD_BYTES, 1)
-    result = make_panicking_answer(catalog)
-    monkeypatch.setattr("server.plane.catalog._overlay_edits", lambda *_: [(zone_strategy.APEX, (result, []))])
-    records = [
-        (each.owner, each.rdtype, 60, each.rdatas[0]) for each in (zone_strategy.soa(1), zone_strategy.apex_ns())
-    ]
-    assert catalog.load_records(zone_strategy.APEX, records) is None
-    monkeypatch.undo()
-    assert catalog.load_records(zone_strategy.APEX, records) is not None
-
-
-def test_panic_aborts_zone_removal_and_bulk_load(monkeypatch: pytest.MonkeyPatch) -> None:
-    pair = MatcherPair()
-    pair.replace(make_zone(b"www"))
-
-    def fail(*_: object) -> None:
-        raise RuntimeError("injected failure")
-
-    native = pair.native.native
-    monkeypatch.setattr(pair.native, "native", SimpleNamespace(take_query_counts=native.take_query_counts, remove=fail))
-    with pytest.raises(NativePanicError, match=r"zone z\.test\.: injected failure"):
-        pair.native.remove(zone_strategy.APEX)
-    monkeypatch.undo()
-    pair.assert_same_response(make_query(zone_strategy.APEX, 6))
-    assert zone_strategy.APEX in pair.native.zones
-    monkeypatch.setattr("server.plane.catalog._build_zone", fail)
-    records = [
-        (each.owner, each.rdtype, 60, each.rdatas[0]) for each in (zone_strategy.soa(1), zone_strategy.apex_ns())
-    ]
-    assert pair.native.load_records(zone_strategy.APEX, records) is None
+    broken = served.index.with_changes(ZoneChanges((RRset(zone_strategy.APEX, 15, 60, (b"\0",)),)))
+    with pytest.raises(InvalidZoneError, match=r"zone z\.test\.: invalid RRset of type 15"):
+        pair.native.replace(Zone(broken))
+    pair.assert_native_response(make_query(zone_strategy.APEX, 15))
 
 
 def test_every_native_method_catches_panics() -> None:
     """PanicException bypasses `except Exception`, so it could stop the event loop."""
     with pytest.raises(RuntimeError):
-        MessageWriter(bytes(4), b"\0\0\1\0\1", b"", []).add([(b"\0", 15, 60, b"")])
+        MessageWriter(bytes(4), b"\0\0\1\0\1", b"").add([(b"\0", 15, 60, b"")])
     with pytest.raises(RuntimeError):
         Limiter(1, 1, 1, 99, 99, []).count("192.0.2.1", bytes(12))
     for path in (NATIVE_SOURCES / "ffi").iterdir():
@@ -425,9 +398,7 @@ def test_old_zone_versions_are_freed() -> None:
     zones = [compile_zone(ZoneIndex.from_zone(data)) for _ in range(2)]
     before_kb = _resident_kb()
     for number in range(1_000_000):
-        table = zones[number % 2].table
-        content = pair.native.native.prepare(table.answers.pages, table.nodes.pages)
-        pair.native.native.put(table.apex, number, content, table.soa, table.signed)
+        pair.replace(zones[number % 2])
     assert pair.native.native.collect() <= 1
     assert _resident_kb() - before_kb < 20_000
 

@@ -13,6 +13,7 @@ import dns.rcode
 import pytest
 
 from server.config import ObservabilityConfig
+from server.listening.proxy import SIGNATURE
 from server.listening.udp import BATCH_SIZE, UdpListener
 from server.plane.factory import PURE_PYTHON_ENV, has_native
 from server.protocol.address import LOOPBACK
@@ -31,7 +32,7 @@ from server.plane.native import NativeUdpListener
 
 ALIAS, TARGET = from_labels([b"alias", *APEX_LABELS]), from_labels([b"target", *APEX_LABELS])
 HIT = dns.message.make_query("short.ent.test.", "A", flags=0).to_wire()
-MISS = dns.message.make_query("short.ent.test.", "ANY", flags=0).to_wire()
+MISS = dns.message.make_query("version.bind.", "TXT", "CH", flags=0).to_wire()
 
 
 @pytest.fixture(autouse=True)
@@ -102,7 +103,7 @@ def test_blocked_event_loop_sheds_slow_path_queries_but_fast_path_still_answers(
         assert answered is not None
         server.wait_until(lambda: server.server.counters.udp_shed > 0, "queries shed")
         server.wait_until(lambda: server.target.host, "the event loop to resume")
-        assert server.target.query("short.ent.test.", "ANY").rcode() == dns.rcode.NOERROR
+        assert server.target.exchange(MISS) is not None
 
 
 def test_slow_path_batch_stops_at_time_limit() -> None:
@@ -125,12 +126,47 @@ def test_slow_path_batch_stops_at_time_limit() -> None:
         assert total >= BATCH_SIZE
 
 
-def test_python_listener_is_used_with_query_log_or_proxy_protocol() -> None:
-    with run_in_thread(config()) as server:
-        assert all(isinstance(each, NativeUdpListener) for each in listeners(server))
-    for options in ({"observability": ObservabilityConfig(log_one_in=1000)}, {"proxies": LOOPBACK}):
-        with run_in_thread(config(**options)) as server:
-            assert not any(isinstance(each, NativeUdpListener) for each in listeners(server))
+def test_flood_of_one_slow_path_kind_does_not_displace_another() -> None:
+    notify = dns.message.make_query("ent.test.", "SOA", flags=0x2000).to_wire()
+    with (
+        run_in_thread(config()) as server,
+        socket.socket(type=socket.SOCK_DGRAM) as flooder,
+        socket.socket(type=socket.SOCK_DGRAM) as client,
+    ):
+        address = (server.target.host, server.target.port)
+        client.settimeout(20)
+
+        def flood_while_loop_is_blocked() -> bytes:
+            for _ in range(30):
+                for _ in range(50):
+                    flooder.sendto(MISS, address)
+                assert server.target.exchange(HIT) is not None
+            client.sendto(notify, address)
+            assert server.target.exchange(HIT) is not None
+            next(listeners(server))._process_batch(1)
+            return client.recv(512)
+
+        assert server.read(flood_while_loop_is_blocked)[:2] == notify[:2]
+        assert server.read(lambda: server.server.counters.udp_shed) == 1500 - 1024
+
+
+def test_proxied_and_logged_queries_do_not_need_event_loop_and_log_counts_drops() -> None:
+    packet = SIGNATURE + b"\x21\x12\0\x0c" + bytes((10, 0, 0, 1)) + bytes(8) + HIT
+    settings = config(observability=ObservabilityConfig(log_one_in=2), proxies=LOOPBACK)
+    with run_in_thread(settings) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
+        client.connect((server.target.host, server.target.port))
+        client.settimeout(20)
+
+        def query_while_loop_is_blocked() -> int | None:
+            for _ in range(44):
+                for _ in range(50):
+                    client.send(packet)
+                assert all(client.recv(512)[:2] == HIT[:2] for _ in range(50))
+            server.server.listeners.sync_counters()
+            query_log = server.server.listeners.query_log
+            return None if query_log is None else query_log.dropped
+
+        assert server.read(query_while_loop_is_blocked) == 1100 - 1024
 
 
 def test_environment_variable_disables_native_listener(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,14 +18,14 @@ from cli.run.server import LimitOptions
 from server.answer.rate_limit import RateLimitLog, ResponseKind, ResponseRateLimiter, RrlAction, classify_response
 from server.config import RateLimitConfig
 from server.protocol.address import NetworkSet
-from tests.server.edns import COOKIE, reply_options, with_options
+from tests.server.edns import COOKIE, NSID, reply_options, with_options
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 
 NO_NETWORKS = NetworkSet()
 LOW = RateLimitConfig(responses_per_s=5, slip=2, exempt=NO_NETWORKS)
 
 
-fast_and_slow_path = pytest.mark.parametrize("rdtype", ["A", "ANY"])
+fast_and_slow_path = pytest.mark.parametrize("options", [(), ((NSID, b""),)], ids=["fast", "slow"])
 
 
 def limiter_of(server: ThreadedServer) -> ResponseRateLimiter:
@@ -53,10 +53,10 @@ def replies(server: ThreadedServer, query: dns.message.Message, times: int) -> l
 
 
 @fast_and_slow_path
-def test_responses_over_limit_are_slipped_or_dropped(rdtype: str) -> None:
+def test_responses_over_limit_are_slipped_or_dropped(options: tuple[tuple[int, bytes], ...]) -> None:
     with run_in_thread(config(rate_limit=LOW)) as server:
         freeze_window(server)
-        found = replies(server, dns.message.make_query("short.ent.test.", rdtype, flags=0), 11)
+        found = replies(server, with_options(*options), 11)
         assert all(each is not None and each.answer for each in found[:5])
         rest = found[5:]
         assert sum(each is None for each in rest) == 3
@@ -84,10 +84,10 @@ def test_limit_does_not_affect_other_response_kinds_or_tcp() -> None:
 
 
 @fast_and_slow_path
-def test_valid_cookie_bypasses_rate_limit(rdtype: str) -> None:
+def test_valid_cookie_bypasses_rate_limit(options: tuple[tuple[int, bytes], ...]) -> None:
     with run_in_thread(config(rate_limit=RateLimitConfig(responses_per_s=5, slip=1, exempt=NO_NETWORKS))) as server:
         freeze_window(server)
-        query = partial(with_options, rdtype=rdtype)
+        query = partial(with_options, *options)
         first = query((COOKIE, b"12345678"))
         found = replies(server, first, 8)
         assert all(each is not None for each in found)

@@ -173,7 +173,7 @@ def with_apex_wildcard(number: int, zone: ZoneData) -> ZoneData:
 
 
 def large_answer_zone() -> ZoneData:
-    """Build a zone whose answers are too large to precompile."""
+    """Build a zone whose answers are very large."""
     name = partial(below, zone_strategy.APEX)
     servers = tuple(name(b"ns%d" % number, b"cut") for number in range(300))
     sets = (

@@ -1,7 +1,7 @@
 //! The name server's native data plane, built as the Python extension `server._native`.
 //!
-//! `zonefile` parses records, `compile` turns them into precompiled answers, `table` stores those and `query` serves
-//! them. `ffi` contains the Python bindings. Anything unsupported falls back to the Python implementation.
+//! `zonefile` parses records, `compile` groups them into RRsets, `table` stores those and `query` assembles responses
+//! from them. `ffi` contains the Python bindings.
 
 mod compile;
 mod ffi;
@@ -17,7 +17,7 @@ mod _native {
     #[pymodule_export]
     use crate::ffi::bulk::{BulkZone, BulkZoneBuilder};
     #[pymodule_export]
-    use crate::ffi::serve::{Limiter, PreparedZone, Tables, Worker};
+    use crate::ffi::serve::{Limiter, Tables, Worker};
     #[pymodule_export]
     use crate::ffi::transfer::MessageWriter;
 }

@@ -1,10 +1,27 @@
 //! Resource record encoding shared by answers and zone transfers.
 #![forbid(unsafe_code)]
 
-use crate::zonefile::{MX, SRV};
+use std::borrow::Cow;
 
-const SVCB: u16 = 64;
-const HTTPS: u16 = 65;
+use crate::name::leading_name;
+
+pub const A: u16 = 1;
+pub const NS: u16 = 2;
+pub const CNAME: u16 = 5;
+pub const SOA: u16 = 6;
+pub const MX: u16 = 15;
+pub const AAAA: u16 = 28;
+pub const SRV: u16 = 33;
+pub const DNAME: u16 = 39;
+pub const OPT: u16 = 41;
+pub const DS: u16 = 43;
+pub const RRSIG: u16 = 46;
+pub const NSEC: u16 = 47;
+pub const NSEC3: u16 = 50;
+pub const NSEC3PARAM: u16 = 51;
+pub const SVCB: u16 = 64;
+pub const HTTPS: u16 = 65;
+pub const ANY: u16 = 255;
 
 /// Returns the offset and number of the compressible names in a type's RDATA (RFC 3597 section 4).
 pub fn compressible_names(rdtype: u16) -> Option<(usize, usize)> {
@@ -14,6 +31,37 @@ pub fn compressible_names(rdtype: u16) -> Option<(usize, usize)> {
         15 => Some((2, 1)),
         _ => None,
     }
+}
+
+/// Returns the offset after `count` names that begin at `start`, or `None` if one is malformed.
+fn skip_names(rdata: &[u8], start: usize, count: usize) -> Option<usize> {
+    (0..count).try_fold(start, |pos, _| Some(pos + leading_name(rdata.get(pos..)?)?.len()))
+}
+
+/// Returns whether the RDATA is well-formed, if it has names that the server compresses or follows.
+pub fn has_valid_names(rdtype: u16, rdata: &[u8]) -> bool {
+    let Some((start, count)) = compressible_names(if rdtype == DNAME { CNAME } else { rdtype }) else { return true };
+    skip_names(rdata, start, count).is_some_and(|end| rdata.len() - end == if rdtype == SOA { 20 } else { 0 })
+}
+
+/// Returns the RDATA with its names in lowercase (RFC 4034 section 6.2).
+pub fn canonical(rdtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
+    let names = match rdtype {
+        17 => Some((0, 2)),
+        18 | 21 | 36 => Some((2, 1)),
+        24 | RRSIG => Some((18, 1)),
+        26 => Some((2, 2)),
+        30 | DNAME => Some((0, 1)),
+        SRV => Some((6, 1)),
+        35 => (0..3).try_fold(4, |pos, _| Some(pos + 1 + usize::from(*rdata.get(pos)?))).map(|pos| (pos, 1)),
+        _ => compressible_names(rdtype),
+    };
+    let names = names.and_then(|(start, count)| Some(start..skip_names(rdata, start, count)?)).unwrap_or(0..0);
+    let mut rdata = Cow::from(rdata);
+    if rdata[names.clone()].iter().any(u8::is_ascii_uppercase) {
+        rdata.to_mut()[names].make_ascii_lowercase();
+    }
+    rdata
 }
 
 /// A record encoder whose implementer supplies name compression.
@@ -43,9 +91,9 @@ pub trait RecordWriter {
         let (first, mut rest) = rdata.split_at(prefix_len);
         self.body().extend_from_slice(first);
         for _ in 0..names {
-            let (name, tail) = rest.split_at(name_length(rest));
+            let name = leading_name(rest).expect("RDATA should be valid");
             self.put_name(name);
-            rest = tail;
+            rest = &rest[name.len()..];
         }
         let body = self.body();
         body.extend_from_slice(rest);
@@ -54,36 +102,10 @@ pub trait RecordWriter {
     }
 }
 
-/// Returns the length of the name at the start of `bytes`, including the root label.
-fn name_length(bytes: &[u8]) -> usize {
-    let mut end = 0;
-    while bytes[end] > 0 {
-        end += usize::from(bytes[end]) + 1;
-    }
-    end + 1
-}
-
 /// Returns the name whose addresses accompany an MX, SRV, SVCB or HTTPS record. Must match `server/zone/lookup.py`.
 pub fn service_target<'a>(owner: &'a [u8], rdtype: u16, rdata: &'a [u8]) -> Option<&'a [u8]> {
-    let name = rdata.get(service_target_offset(rdtype)?..)?;
-    let mut end = 0;
-    while let length @ 1..=63 = *name.get(end)? {
-        end += usize::from(length) + 1;
-    }
-    if name[end] != 0 || end >= 255 {
-        return None;
-    }
-    if end > 0 {
-        return Some(&name[..=end]);
-    }
-    (matches!(rdtype, SVCB | HTTPS) && rdata[..2] != [0, 0]).then_some(owner)
-}
-
-/// Returns the offset of the target name in the RDATA, or `None` if the type has no target.
-pub fn service_target_offset(rdtype: u16) -> Option<usize> {
-    match rdtype {
-        MX | SVCB | HTTPS => Some(2),
-        SRV => Some(6),
-        _ => None,
+    match leading_name(rdata.get(if rdtype == SRV { 6 } else { 2 }..)?)? {
+        [0] => (matches!(rdtype, SVCB | HTTPS) && rdata[..2] != [0, 0]).then_some(owner),
+        name => Some(name),
     }
 }

@@ -4,7 +4,7 @@
 //! TSIG signing happens in Python.
 #![forbid(unsafe_code)]
 
-use crate::name::Name;
+use crate::name::{hash, leading_name, suffixes};
 use crate::record::RecordWriter;
 
 const HEADER_LEN: usize = 12;
@@ -33,7 +33,6 @@ pub struct MessageWriter {
     empty_len: usize,
     count: u16,
     compression: CompressionTable,
-    name: Name,
     /// Completed messages.
     ready: Vec<Vec<u8>>,
 }
@@ -49,12 +48,12 @@ impl MessageWriter {
             empty_len: HEADER_LEN + question.len(),
             count: 0,
             compression: CompressionTable::new(),
-            name: Name::new(),
             ready: Vec::new(),
         };
         writer.body.extend_from_slice(question);
-        if let Some(length) = question.len().checked_sub(4).filter(|_| writer.name.read(question).is_some()) {
-            writer.index_qname(&question[..length]);
+        let qname = leading_name(question).unwrap_or(&[0]);
+        for suffix in suffixes(qname).filter(|suffix| suffix.len() > 1) {
+            writer.compression.put(hash(suffix), HEADER_LEN + qname.len() - suffix.len());
         }
         writer
     }
@@ -67,11 +66,6 @@ impl MessageWriter {
         self.count += 1;
         self.put_name(record.owner);
         self.put_after_owner(record.rdtype, record.ttl_s, record.rdata);
-    }
-
-    /// Returns the total size of the completed messages.
-    pub fn ready_bytes(&self) -> usize {
-        self.ready.iter().map(Vec::len).sum()
     }
 
     /// Removes and returns the completed messages.
@@ -93,16 +87,6 @@ impl MessageWriter {
         (self.has_question, self.empty_len, self.count) = (false, HEADER_LEN, 0);
         self.compression.clear();
     }
-
-    /// Registers the suffixes of the QNAME as compression targets.
-    fn index_qname(&mut self, name: &[u8]) {
-        let labels = self.name.labels();
-        let mut pos = 0;
-        for skipped in 0..labels {
-            self.compression.put(self.name.hash(skipped), HEADER_LEN + pos);
-            pos += usize::from(name[pos]) + 1;
-        }
-    }
 }
 
 impl RecordWriter for MessageWriter {
@@ -112,13 +96,12 @@ impl RecordWriter for MessageWriter {
 
     /// Writes a name, compressing it case-sensitively.
     fn put_name(&mut self, name: &[u8]) {
-        if self.name.read(name).is_none() {
+        if leading_name(name).is_none() {
             self.body.extend_from_slice(name); // A malformed name is copied without compression.
             return;
         }
-        let mut pos = 0;
-        for skipped in 0..self.name.labels() {
-            let (suffix, hash) = (&name[pos..], self.name.hash(skipped));
+        for suffix in suffixes(name).filter(|suffix| suffix.len() > 1) {
+            let hash = hash(suffix);
             if let Some(offset) = self.compression.find(hash, |offset| name_equals_at(&self.body, offset, suffix)) {
                 self.body.extend_from_slice(&(POINTER + offset as u16).to_be_bytes());
                 return;
@@ -127,9 +110,7 @@ impl RecordWriter for MessageWriter {
             if position <= MAX_POINTER_OFFSET {
                 self.compression.put(hash, position);
             }
-            let label = usize::from(name[pos]) + 1;
-            self.body.extend_from_slice(&name[pos..pos + label]);
-            pos += label;
+            self.body.extend_from_slice(&suffix[..=suffix[0].into()]);
         }
         self.body.push(0);
     }
@@ -185,26 +166,26 @@ impl CompressionTable {
         }
     }
 
-    fn find(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Option<usize> {
+    fn find(&self, hash: u32, is_match: impl Fn(usize) -> bool) -> Option<usize> {
         let mut slot = hash as usize % SLOTS;
         loop {
             let entry = self.slots[slot];
             if entry.generation != self.generation {
                 return None;
             }
-            if entry.hash == (hash >> 32) as u32 && is_match(usize::from(entry.offset)) {
+            if entry.hash == hash && is_match(usize::from(entry.offset)) {
                 return Some(usize::from(entry.offset));
             }
             slot = (slot + 1) % SLOTS;
         }
     }
 
-    fn put(&mut self, hash: u64, offset: usize) {
+    fn put(&mut self, hash: u32, offset: usize) {
         let mut slot = hash as usize % SLOTS;
         while self.slots[slot].generation == self.generation {
             slot = (slot + 1) % SLOTS;
         }
-        self.slots[slot] = Slot { hash: (hash >> 32) as u32, offset: offset as u16, generation: self.generation };
+        self.slots[slot] = Slot { hash, offset: offset as u16, generation: self.generation };
     }
 }
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
 from kube.objects import ObjectKey
@@ -19,7 +19,7 @@ from server.sources.hosted.content import (
     same_synthesized_rrsets,
 )
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone, compile_zone, estimate_recompile_cost, make_delta, recompile
+from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
 from zonemodel.name import Fqdn, WireName, to_wire
@@ -27,9 +27,6 @@ from zonemodel.rrset import RRset
 
 _MAX_INLINE_LINES: Final = 300
 """Larger changes are compiled in a thread so that they do not block queries."""
-
-_NATIVE_LINES_PER_RECOMPILE: Final = 60
-"""Native code compiles at least this many record sets in the time that Python takes to recompile one name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,9 +73,6 @@ class SnapshotStore:
         previous = self._by_domain.get(domain)
         try:
             zone = await self._build_zone(previous, content)
-            patch = zone.table.patch
-            if len(zone.table.nodes if patch is None else patch.names) > _MAX_INLINE_LINES:
-                await asyncio.to_thread(self._catalog.prepare, zone)
         except InvalidZoneError:
             raise
         except ValueError as error:  # A value cannot be encoded in wire format.
@@ -114,26 +108,13 @@ class SnapshotStore:
             changed = await asyncio.to_thread(_apply_diff, previous.zone, content.header, diff)
         else:
             changed = _apply_diff(previous.zone, content.header, diff)
-            if estimate_recompile_cost(previous.zone, *changed, _MAX_INLINE_LINES) <= _MAX_INLINE_LINES:
-                return recompile(previous.zone, *changed)
-        return await asyncio.to_thread(self._recompile_or_rebuild, previous.zone, content, *changed)
-
-    def _recompile_or_rebuild(
-        self, zone: Zone, content: SnapshotContent, after: ZoneIndex, changes: ZoneChanges
-    ) -> Zone:
-        """Recompile incrementally, unless so many names are affected that a full native compile is faster."""
-        limit = len(after.children) // _NATIVE_LINES_PER_RECOMPILE
-        if (
-            estimate_recompile_cost(zone, after, changes, limit) > limit
-            and (native_zone := self._compile_native(content)) is not None
-        ):
-            return replace(native_zone, delta=make_delta(zone, changes))
-        return recompile(zone, after, changes)
+        return recompile(previous.zone, *changed)
 
     def _compile_large(self, content: SnapshotContent) -> Zone:
         """Compile a full zone, using native code if it is available."""
-        native_zone = self._compile_native(content)
-        return _compile_full(content) if native_zone is None else native_zone
+        zone = self._compile_native(content) or _compile_full(content)
+        self._catalog.prepare(zone)
+        return zone
 
     def _compile_native(self, content: SnapshotContent) -> Zone | None:
         domain = content.header.domain

@@ -24,7 +24,7 @@ from zonemodel.zonefile.codec import read_zone_file
 if not has_native():
     pytest.skip("the native data plane is not built", allow_module_level=True)
 
-from server.plane.catalog import bulk_load_file, get_bulk
+from server.plane.catalog import bulk_load_file
 from server.plane.native import NativeTransferEncoder
 
 HEAD = b"\x12\x34\x84\x00"
@@ -90,7 +90,6 @@ def test_natively_loaded_zone_is_transferred_completely(tmp_path: Path) -> None:
     found = bulk_load_file(path, None)
     assert found is not None
     index, expected = found.index, validate_zone(read_zone_file(path, None))
-    assert get_bulk(index.sets) is not None
     messages = list(NATIVE.encode_zone(index, HEAD, b"", OPT))
     assert len(messages) > 5
     records = read(messages)

@@ -2,39 +2,29 @@
 
 use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
+use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyTuple};
 
-use crate::compile::zone::{self, NameKind};
 use crate::compile::{self, snapshot};
 use crate::ffi::catch_panic;
-use crate::table::entry::{Answer, Entry};
+use crate::name::is_within;
+use crate::table::nodes::{put_rrset, Node, RRset};
 use crate::table::rcu::lock;
+use crate::table::zone::{Editor, Zone};
 use crate::zonefile::{is_supported_type, Record};
 
-/// A bulk-loaded zone: precompiled answers, plus the names left for Python.
+/// An immutable version of a zone in native memory.
 #[pyclass(frozen)]
-pub struct BulkZone(pub zone::BulkZone);
+pub struct BulkZone(pub Arc<Zone>);
 
 /// The RRsets of one name, as (type, TTL, RDATA tuple).
 type NodeRRsets<'py> = Vec<(u16, u32, Bound<'py, PyTuple>)>;
 
-/// (owner, type, TTL, RDATA tuple)
-type RRsetTuple<'py> = (Bound<'py, PyBytes>, u16, u32, Bound<'py, PyTuple>);
-
 /// (owner, type, TTL, RDATA)
 pub type RecordTuple<'py> = (Bound<'py, PyBytes>, u16, u32, Bound<'py, PyBytes>);
-
-/// (flags, counts, whether to append the SOA, body, relocations, trims)
-type AnswerTuple<'py> = (u16, Counts, bool, Bound<'py, PyBytes>, Vec<usize>, Vec<(usize, Counts)>);
-
-/// (default answer, default answer for names below, wildcard name)
-type NodeTuple<'py> = (AnswerTuple<'py>, AnswerTuple<'py>, Bound<'py, PyBytes>);
-
-/// (ANCOUNT, NSCOUNT, ARCOUNT)
-type Counts = (u16, u16, u16);
 
 #[pymethods]
 impl BulkZone {
@@ -51,7 +41,7 @@ impl BulkZone {
         };
         // After a panic, fall back to the Python parser.
         let read = || py.detach(|| compile::read(&path, origin, &mut callback));
-        panic::catch_unwind(AssertUnwindSafe(read)).ok().flatten().map(BulkZone)
+        panic::catch_unwind(AssertUnwindSafe(read)).ok().flatten().map(|zone| BulkZone(zone.into()))
     }
 
     #[getter]
@@ -59,119 +49,63 @@ impl BulkZone {
         catch_panic(|| Ok(PyBytes::new(py, &self.0.apex)))
     }
 
-    /// Returns the numbers of compiled names, answers, RRset owners, existing names and zone cuts.
-    #[getter]
-    fn sizes(&self) -> PyResult<(usize, usize, usize, usize, usize)> {
-        let bulk = &self.0;
-        catch_panic(|| Ok((bulk.nodes.len(), bulk.answers, bulk.owners, bulk.names, bulk.barriers)))
+    /// Creates an empty zone with room for `capacity` names.
+    #[new]
+    fn new(apex: &[u8], capacity: usize) -> PyResult<Self> {
+        catch_panic(|| Ok(BulkZone(Zone::new(apex, capacity).into())))
     }
 
-    /// Returns whether the name was compiled natively.
-    fn is_compiled(&self, name: &[u8]) -> PyResult<bool> {
-        catch_panic(|| Ok(self.0.nodes.get_by_name(name).is_some()))
+    /// Returns a new version in which each listed owner has exactly the given RRsets.
+    fn with_owners(&self, owners: Vec<(Bound<'_, PyBytes>, NodeRRsets<'_>)>) -> PyResult<Self> {
+        catch_panic(|| {
+            let mut editor = Editor::new((*self.0).clone());
+            for (owner, mut rrsets) in owners {
+                let mut data = Vec::new();
+                rrsets.sort_by_key(|rrset| rrset.0);
+                for (rdtype, ttl_s, rdatas) in rrsets {
+                    let rdatas: Vec<Bound<'_, PyBytes>> = rdatas.extract()?;
+                    put_rrset(&mut data, rdtype, ttl_s, rdatas.iter().map(|rdata| rdata.as_bytes()))
+                        .filter(|()| is_within(owner.as_bytes(), &self.0.apex))
+                        .ok_or_else(|| PyValueError::new_err(format!("invalid RRset of type {rdtype} at {owner}")))?;
+                }
+                editor.replace(owner.as_bytes(), &data);
+            }
+            Ok(BulkZone(editor.finish().into()))
+        })
     }
 
-    /// Returns whether the name is a zone cut.
-    fn is_barrier(&self, name: &[u8]) -> PyResult<bool> {
-        catch_panic(|| Ok(self.0.is_barrier(name)))
+    /// Returns the number of names that own RRsets.
+    fn owner_count(&self) -> PyResult<usize> {
+        catch_panic(|| Ok(self.0.owners))
     }
 
     /// Returns the number of direct children, or `None` if the name does not exist.
     fn child_count(&self, name: &[u8]) -> PyResult<Option<u32>> {
-        catch_panic(|| Ok(self.0.child_count(name)))
+        catch_panic(|| Ok(self.0.existing(name).map(|node| node.children)))
     }
 
-    /// Returns the name's RRsets, or `None` if none are stored natively.
-    fn rrsets<'py>(&self, py: Python<'py>, name: &[u8]) -> PyResult<Option<NodeRRsets<'py>>> {
-        catch_panic(|| {
-            let Some(rrsets) = self.0.rrsets_at(name) else { return Ok(None) };
-            let rrset = |(rdtype, ttl_s, rdatas): (u16, u32, Vec<Vec<u8>>)| {
-                Ok((rdtype, ttl_s, PyTuple::new(py, rdatas.iter().map(|rdata| PyBytes::new(py, rdata)))?))
-            };
-            rrsets.into_iter().map(rrset).collect::<PyResult<_>>().map(Some)
-        })
+    fn has(&self, name: &[u8], rdtype: u16) -> PyResult<bool> {
+        catch_panic(|| Ok(self.0.nodes.get(name).is_some_and(|node| node.has(rdtype))))
     }
 
-    /// Returns the QTYPEs for which the name has an answer.
-    fn types(&self, name: &[u8]) -> PyResult<Vec<u16>> {
-        let types = |entry: Entry<'_>| entry.answers().map(|(rdtype, _)| rdtype).collect();
-        catch_panic(|| Ok(self.0.nodes.get_by_name(name).map_or_else(Vec::new, types)))
+    fn rrsets<'py>(&self, py: Python<'py>, name: &[u8]) -> PyResult<NodeRRsets<'py>> {
+        let convert = |set: RRset<'_>| Ok((set.rdtype, set.ttl_s, PyTuple::new(py, Vec::from_iter(set.rdatas()))?));
+        catch_panic(|| self.0.nodes.get(name).unwrap_or_default().rrsets().map(convert).collect())
     }
 
-    fn answer<'py>(&self, py: Python<'py>, name: &[u8], rdtype: u16) -> PyResult<Option<AnswerTuple<'py>>> {
-        let lookup = || self.0.nodes.get_by_name(name)?.answer(rdtype);
-        catch_panic(|| Ok(lookup().map(|answer| answer_tuple(py, &answer))))
+    /// Returns one page of the owners of a type (or of any type), or `None` after the last page.
+    fn owners(&self, rdtype: Option<u16>, page: usize) -> PyResult<Option<Vec<&[u8]>>> {
+        let is_owner = |node: &Node<'_>| rdtype.map_or(!node.data.is_empty(), |rdtype| node.has(rdtype));
+        catch_panic(|| Ok(self.0.nodes.page(page).map(|nodes| nodes.filter(is_owner).map(|node| node.name).collect())))
     }
 
-    /// Returns the default answers and wildcard of a compiled name.
-    fn node<'py>(&self, py: Python<'py>, name: &[u8]) -> PyResult<Option<NodeTuple<'py>>> {
-        catch_panic(|| {
-            let Some(entry) = self.0.nodes.get_by_name(name) else { return Ok(None) };
-            let below = entry.below();
-            let mut default = answer_tuple(py, &entry.default());
-            if entry.default_is_same_as_below() {
-                let body = relocated(&below.default, entry.name.len());
-                (default.3, default.4) = (PyBytes::new(py, &body), Vec::new());
-            }
-            Ok(Some((default, answer_tuple(py, &below.default), PyBytes::new(py, below.wildcard))))
-        })
+    fn chain_length(&self, parameters: &[u8]) -> PyResult<usize> {
+        catch_panic(|| Ok(self.0.chains.get(parameters).map_or(0, |chain| chain.len)))
     }
 
-    /// Returns one page of names, or `None` after the last page. `kind` is the index of a `NameKind`.
-    fn names<'py>(&self, py: Python<'py>, kind: u8, page: usize) -> PyResult<Option<Vec<Bound<'py, PyBytes>>>> {
-        catch_panic(|| {
-            let kind = match kind {
-                0 => NameKind::Compiled,
-                1 => NameKind::Owners,
-                2 => NameKind::Existing,
-                _ => NameKind::Barriers,
-            };
-            let names = self.0.list_names(kind, page);
-            Ok(names.map(|names| names.into_iter().map(|name| PyBytes::new(py, name)).collect()))
-        })
+    fn predecessor(&self, parameters: &[u8], name: &[u8]) -> PyResult<Option<&[u8]>> {
+        catch_panic(|| Ok(self.0.chains.get(parameters).and_then(|chain| chain.predecessor(&self.0.apex, name))))
     }
-
-    /// Returns the RRsets left for Python to compile.
-    fn uncompiled_rrsets<'py>(&self, py: Python<'py>) -> PyResult<Vec<RRsetTuple<'py>>> {
-        let rrset = |rrset: &zone::RRset| {
-            let rdatas = PyTuple::new(py, rrset.rdatas.iter().map(|rdata| PyBytes::new(py, rdata)))?;
-            Ok((PyBytes::new(py, &rrset.owner), rrset.rdtype, rrset.ttl_s, rdatas))
-        };
-        catch_panic(|| self.0.rrsets.iter().map(rrset).collect())
-    }
-
-    /// Returns the empty non-terminals left for Python to compile.
-    fn uncompiled_empty_non_terminals<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
-        catch_panic(|| Ok(self.0.ents.iter().map(|name| PyBytes::new(py, name)).collect()))
-    }
-
-    /// Returns the owners that depend on `name` or, unless `exact`, on any of its descendants.
-    fn dependents<'py>(&self, py: Python<'py>, name: &[u8], exact: bool) -> PyResult<Vec<Bound<'py, PyBytes>>> {
-        let owners = || self.0.dependents.get(name, exact).into_iter();
-        catch_panic(|| Ok(owners().map(|owner| PyBytes::new(py, owner)).collect()))
-    }
-}
-
-fn answer_tuple<'py>(py: Python<'py>, answer: &Answer<'_>) -> AnswerTuple<'py> {
-    let trims = answer.trims().map(|trim| (trim.size, trim.counts.into())).collect();
-    (
-        answer.flags,
-        answer.counts.into(),
-        answer.soa,
-        PyBytes::new(py, answer.body),
-        answer.relocations().collect(),
-        trims,
-    )
-}
-
-/// Returns the body with its pointers adjusted for a QNAME of `length` bytes.
-fn relocated(answer: &Answer<'_>, length: usize) -> Vec<u8> {
-    let mut body = answer.body.to_vec();
-    for offset in answer.relocations() {
-        let relocated = u16::from_be_bytes([body[offset], body[offset + 1]]).wrapping_add(length as u16);
-        body[offset..offset + 2].copy_from_slice(&relocated.to_be_bytes());
-    }
-    body
 }
 
 /// A collector for the records or RRsets of one zone.
@@ -225,7 +159,7 @@ impl BulkZoneBuilder {
     fn finish(&self, py: Python<'_>) -> Option<BulkZone> {
         let (builder, _) = lock(&self.builder).take()?;
         let origin = self.origin.clone();
-        self.catch_panic(|| py.detach(|| builder.finish(Some(origin)))).map(BulkZone)
+        self.catch_panic(|| py.detach(|| builder.finish(Some(origin)))).map(|zone| BulkZone(zone.into()))
     }
 }
 

@@ -2,7 +2,6 @@
 #![forbid(unsafe_code)]
 
 pub mod bulk;
-mod convert;
 pub mod serve;
 pub mod transfer;
 

@@ -7,19 +7,17 @@ use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict};
+use pyo3::types::PyBytes;
 
 use crate::ffi::bulk::BulkZone;
 use crate::ffi::catch_panic;
-use crate::ffi::convert::{Converter, Edit};
-use crate::name::Name;
 use crate::query::cookie::{Client, Cookies, SECRET_LEN};
 use crate::query::matcher::{ErrorResponse, Matcher, Policy, QtypeIndex, CAPACITY};
+use crate::query::queue::{Event, MISS_QUEUES};
 use crate::query::rrl::{self, Network, RrlAction};
 use crate::query::worker;
-use crate::table::nodes::Nodes;
 use crate::table::rcu::{lock, CatalogReader, SharedCatalog};
-use crate::table::{Catalog, QueryCounters, ThreadCounters, Zone};
+use crate::table::{Catalog, QueryCounters, ServedZone, ThreadCounters};
 
 /// Query counts by QTYPE: (out of zone, per apex).
 type QueryCounts<'py> = (Vec<u64>, Vec<(Bound<'py, PyBytes>, Vec<u64>)>);
@@ -31,16 +29,11 @@ struct LocalMatcher {
     buffer: Box<[u8]>,
 }
 
-/// The names of a zone in native form, ready to publish.
-#[pyclass(frozen)]
-pub struct PreparedZone(Nodes);
-
 /// The published zones and a matcher that answers from them.
 #[pyclass(frozen)]
 pub struct Tables {
     shared: Arc<SharedCatalog>,
     local: Mutex<LocalMatcher>,
-    computed: Py<PyAny>,
     threads: usize,
 }
 
@@ -48,18 +41,17 @@ pub struct Tables {
 impl Tables {
     #[new]
     #[pyo3(signature = (
-        payload_bytes, computed_types, counted_types, not_authoritative, not_ready, threads, computed,
+        payload_bytes, meta_types, counted_types, not_authoritative, not_ready, threads,
         *, minimal_responses = false, rotate_addresses = false
     ))]
     #[allow(clippy::too_many_arguments)]
     fn new(
         payload_bytes: usize,
-        computed_types: Vec<u16>,
+        meta_types: Vec<u16>,
         counted_types: Vec<u16>,
         not_authoritative: (u16, Vec<u8>),
         not_ready: (u16, Vec<u8>),
         threads: usize,
-        computed: Py<PyAny>,
         minimal_responses: bool,
         rotate_addresses: bool,
     ) -> PyResult<Self> {
@@ -70,7 +62,7 @@ impl Tables {
                 payload: payload_bytes,
                 minimal_responses,
                 rotate_addresses,
-                computed: computed_types.into(),
+                meta_types: meta_types.into(),
                 out_of_zone: new_counters(threads, counted_types.len() + 1),
                 qtypes: QtypeIndex::new(&counted_types),
                 not_authoritative: error_response(not_authoritative),
@@ -82,7 +74,7 @@ impl Tables {
                 view: CatalogReader::new(Arc::clone(&shared)),
                 buffer: vec![0; CAPACITY].into_boxed_slice(),
             };
-            Ok(Tables { shared, local: Mutex::new(local), computed, threads })
+            Ok(Tables { shared, local: Mutex::new(local), threads })
         })
     }
 
@@ -108,65 +100,22 @@ impl Tables {
         .or(Ok(None)) // After a panic, fall back to the Python matcher.
     }
 
-    /// Converts a zone compiled in Python. Releases the GIL periodically, so other methods may run concurrently.
-    fn prepare(
-        &self,
-        py: Python<'_>,
-        answers: Vec<Bound<'_, PyDict>>,
-        nodes: Vec<Bound<'_, PyDict>>,
-    ) -> PyResult<PreparedZone> {
-        catch_panic(|| Ok(PreparedZone(Converter::new(self.computed.clone_ref(py)).nodes(&answers, &nodes)?)))
-    }
-
-    /// Combines a bulk-loaded zone with the names compiled in Python.
-    fn prepare_bulk(&self, py: Python<'_>, bulk: &BulkZone, edits: Vec<Edit<'_>>) -> PyResult<PreparedZone> {
-        catch_panic(|| Ok(PreparedZone(Converter::new(self.computed.clone_ref(py)).edit(&bulk.0.nodes, &edits)?)))
-    }
-
-    /// Publishes a zone version.
-    fn put(
-        &self,
-        py: Python<'_>,
-        apex: &[u8],
-        version: u64,
-        content: &PreparedZone,
-        soa: &Bound<'_, PyAny>,
-        signed: bool,
-    ) -> PyResult<()> {
-        catch_panic(|| {
-            let (nodes, soa) = (content.0.clone(), Arc::new(Converter::new(self.computed.clone_ref(py)).answer(soa)?));
-            let counters = self.zone(apex).map_or_else(
+    /// Publishes a zone version. Without content, the zone answers SERVFAIL.
+    fn put(&self, py: Python<'_>, apex: &[u8], content: Option<&BulkZone>) -> PyResult<()> {
+        self.publish(py, |catalog| {
+            let counters = catalog.get(apex).map_or_else(
                 || new_counters(self.threads, self.shared.policy.qtypes.count()),
                 |zone| Arc::clone(&zone.counters),
             );
-            let zone = Zone { apex: apex.into(), version, nodes, soa, signed, counters };
-            self.publish(py, |catalog| catalog.put(zone))
+            let content = content.map(|zone| Arc::clone(&zone.0));
+            catalog.set(apex, Some(ServedZone { apex: apex.into(), content, counters }));
         })
     }
 
-    /// Publishes an incremental update. Returns false and changes nothing unless `base_version` is being served.
-    #[allow(clippy::too_many_arguments)]
-    fn patch(
-        &self,
-        py: Python<'_>,
-        apex: &[u8],
-        base_version: u64,
-        version: u64,
-        edits: Vec<Edit<'_>>,
-        soa: &Bound<'_, PyAny>,
-        signed: bool,
-    ) -> PyResult<bool> {
-        catch_panic(|| {
-            let Some(base) = self.zone(apex).filter(|zone| zone.version == base_version) else { return Ok(false) };
-            let mut converter = Converter::new(self.computed.clone_ref(py));
-            let (nodes, soa) = (converter.edit(&base.nodes, &edits)?, Arc::new(converter.answer(soa)?));
-            let zone = Zone { nodes, soa, signed, version, ..(*base).clone() };
-            self.publish(py, |catalog| catalog.put(zone)).map(|()| true)
-        })
-    }
-
-    fn remove(&self, py: Python<'_>, apex: &[u8]) -> PyResult<()> {
-        self.publish(py, |catalog| catalog.zones.remove(apex))
+    /// Removes a zone and returns its unreported query counts, if it was served.
+    fn remove(&self, py: Python<'_>, apex: &[u8]) -> PyResult<Option<Vec<u64>>> {
+        let counters = self.shared.catalog().get(apex).map(|zone| Arc::clone(&zone.counters));
+        self.publish(py, |catalog| catalog.set(apex, None)).map(|()| counters.as_ref().map(sum))
     }
 
     fn set_complete(&self, py: Python<'_>, complete: bool) -> PyResult<()> {
@@ -186,6 +135,7 @@ impl Tables {
                 .catalog()
                 .zones
                 .iter()
+                .flat_map(|bucket| bucket.iter())
                 .filter_map(|zone| {
                     let counts = sum(&zone.counters);
                     counts.iter().any(|count| *count > 0).then(|| (PyBytes::new(py, &zone.apex), counts))
@@ -201,29 +151,27 @@ impl Tables {
     }
 
     /// Starts a worker thread on a bound socket. `worker_id` selects its counters and starts at 1.
+    #[pyo3(signature = (socket, worker_id, pktinfo, limiter, proxies = vec![], sample_intervals = vec![]))]
     fn start_worker(
         &self,
         socket: i32,
         worker_id: usize,
         pktinfo: bool,
         limiter: Option<&Limiter>,
+        proxies: Vec<(Vec<u8>, u32)>,
+        sample_intervals: Vec<u64>,
     ) -> PyResult<Worker> {
         catch_panic(|| {
             let limiter = limiter.map(|limiter| Arc::clone(&limiter.inner));
             let worker_id = worker_id.clamp(1, self.threads - 1);
-            let worker = worker::Worker::start(Arc::clone(&self.shared), limiter, socket, worker_id, pktinfo)?;
+            let (shared, proxies) = (Arc::clone(&self.shared), networks(proxies));
+            let worker = worker::Worker::start(shared, limiter, socket, worker_id, pktinfo, proxies, sample_intervals)?;
             Ok(Worker { state: Arc::clone(&worker.state), inner: Mutex::new(worker) })
         })
     }
 }
 
 impl Tables {
-    fn zone(&self, apex: &[u8]) -> Option<Arc<Zone>> {
-        let mut name = Name::new();
-        name.read(apex)?;
-        self.shared.catalog().zones.get(&name, 0).cloned()
-    }
-
     fn publish(&self, py: Python<'_>, change: impl FnOnce(&mut Catalog)) -> PyResult<()> {
         catch_panic(|| {
             let mut next = (*self.shared.catalog()).clone();
@@ -252,7 +200,7 @@ impl Limiter {
         exempt: Vec<(Vec<u8>, u32)>,
     ) -> PyResult<Self> {
         catch_panic(|| {
-            let exempt = exempt.into_iter().map(|(address, bits)| Network(address.into(), bits)).collect();
+            let exempt = networks(exempt);
             let seed = RandomState::new().build_hasher().finish();
             let inner = rrl::Limiter::new(per_second, slip, stride.max(1), (ipv4_bytes, ipv6_bytes), exempt, seed);
             Ok(Limiter { inner: Arc::new(inner) })
@@ -296,11 +244,11 @@ impl Limiter {
     }
 }
 
-/// A query for Python: (packet, host, port, flow info, scope ID, packet info).
-type Miss<'py> = (Bound<'py, PyBytes>, String, u16, u32, u32, Option<(i32, i32, Bound<'py, PyBytes>)>);
+/// (observer index, packet, (host, port, flow info, scope ID), packet info, response, Unix time in nanoseconds)
+type EventTuple = (Option<usize>, Vec<u8>, (String, u16, u32, u32), Option<(i32, i32, Vec<u8>)>, Vec<u8>, u64);
 
-/// Responses by RCODE, duration buckets, busy nanoseconds, and the dropped, error and shed counts.
-type WorkerCounts = (Vec<u64>, Vec<u64>, u64, u64, u64, u64);
+/// Responses by RCODE, duration buckets, busy nanoseconds, the dropped, error and PROXY error counts, and queue drops.
+type WorkerCounts = (Vec<u64>, Vec<u64>, u64, u64, u64, u64, (u64, Vec<u64>));
 
 /// A handle to a UDP worker thread.
 #[pyclass(frozen)]
@@ -311,23 +259,23 @@ pub struct Worker {
 
 #[pymethods]
 impl Worker {
-    /// Returns a descriptor that is readable while queries are queued for Python.
+    /// Returns a descriptor that is readable while events are queued for Python.
     fn fileno(&self) -> PyResult<i32> {
-        catch_panic(|| Ok(self.state.ready.fd()))
+        catch_panic(|| Ok(self.state.queues.ready.fd()))
     }
 
-    /// Dequeues up to `limit` queries.
-    fn take_misses<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Vec<Miss<'py>>> {
+    /// Removes up to `limit` events from each queue. An event without an observer is a query to answer.
+    fn take_events(&self, limit: usize) -> PyResult<Vec<EventTuple>> {
         catch_panic(|| {
-            let miss = |miss: worker::Miss| {
-                let (flow, scope) = match miss.peer {
+            let convert = |(queue, event): (usize, Event)| {
+                let (flow, scope) = match event.peer {
                     SocketAddr::V4(_) => (0, 0),
                     SocketAddr::V6(peer) => (peer.flowinfo(), peer.scope_id()),
                 };
-                let pktinfo = miss.pktinfo.map(|(level, kind, data)| (level, kind, PyBytes::new(py, &data)));
-                (PyBytes::new(py, &miss.packet), miss.peer.ip().to_string(), miss.peer.port(), flow, scope, pktinfo)
+                let peer = (event.peer.ip().to_string(), event.peer.port(), flow, scope);
+                (queue.checked_sub(MISS_QUEUES), event.packet, peer, event.pktinfo, event.reply, event.time_ns)
             };
-            Ok(self.state.take(limit).into_iter().map(miss).collect())
+            Ok(self.state.queues.take(limit).into_iter().map(convert).collect())
         })
     }
 
@@ -341,7 +289,8 @@ impl Worker {
                 take(&counts.busy_ns),
                 take(&counts.dropped),
                 take(&counts.errors),
-                take(&counts.shed),
+                take(&counts.proxy_errors),
+                self.state.queues.take_dropped(),
             ))
         })
     }
@@ -353,6 +302,10 @@ impl Worker {
             Ok(())
         })
     }
+}
+
+fn networks(prefixes: Vec<(Vec<u8>, u32)>) -> Box<[Network]> {
+    prefixes.into_iter().map(|(address, bits)| Network(address.into(), bits)).collect()
 }
 
 fn take(count: &AtomicU64) -> u64 {

@@ -1,102 +1,77 @@
 //! Python bindings for encoding outgoing zone transfers.
 
-use std::collections::HashSet;
 use std::sync::Mutex;
 
-use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyTuple};
+use pyo3::types::PyBytes;
 
 use crate::ffi::bulk::{BulkZone, RecordTuple};
 use crate::ffi::catch_panic;
 use crate::table::rcu::lock;
 use crate::transfer::{self, Record};
 
-struct State {
-    writer: transfer::MessageWriter,
-    skipped: HashSet<Vec<u8>>,
-}
-
 /// The message encoder for one zone transfer.
 #[pyclass(frozen)]
-pub struct MessageWriter(Mutex<State>);
+pub struct MessageWriter(Mutex<transfer::MessageWriter>);
 
 #[pymethods]
 impl MessageWriter {
-    /// Creates an encoder. `header` is the message ID and flags; `skipped` lists bulk-loaded owners to omit.
+    /// Creates an encoder. `header` is the message ID and flags.
     #[new]
-    fn new(header: [u8; 4], question: &[u8], opt: &[u8], skipped: Vec<Vec<u8>>) -> PyResult<Self> {
+    fn new(header: [u8; 4], question: &[u8], opt: &[u8]) -> PyResult<Self> {
         catch_panic(|| {
             let writer = transfer::MessageWriter::new(header, question, opt);
-            Ok(MessageWriter(Mutex::new(State { writer, skipped: skipped.into_iter().collect() })))
+            Ok(MessageWriter(Mutex::new(writer)))
         })
     }
 
     /// Adds records and returns any completed messages.
     fn add<'py>(&self, py: Python<'py>, records: Vec<RecordTuple<'py>>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
         catch_panic(|| {
-            let mut state = lock(&self.0);
+            let mut writer = lock(&self.0);
             for (owner, rdtype, ttl_s, rdata) in &records {
                 let record =
                     Record { owner: owner.as_bytes(), rdtype: *rdtype, ttl_s: *ttl_s, rdata: rdata.as_bytes() };
-                state.writer.add(&record);
+                writer.add(&record);
             }
-            Ok(take_messages(py, &mut state))
+            Ok(take_messages(py, &mut writer))
         })
     }
 
-    /// Adds `zonemodel` RRsets and returns any completed messages.
-    fn add_rrsets<'py>(&self, py: Python<'py>, rrsets: Vec<Bound<'py, PyAny>>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
-        catch_panic(|| {
-            let mut state = lock(&self.0);
-            for rrset in &rrsets {
-                let owner = rrset.getattr(intern!(py, "owner"))?.downcast_into::<PyBytes>()?;
-                let rdtype = rrset.getattr(intern!(py, "rdtype"))?.extract()?;
-                let ttl_s = rrset.getattr(intern!(py, "ttl_s"))?.extract()?;
-                for rdata in rrset.getattr(intern!(py, "rdatas"))?.downcast::<PyTuple>()?.iter_borrowed() {
-                    let rdata = rdata.downcast::<PyBytes>()?.as_bytes();
-                    state.writer.add(&Record { owner: owner.as_bytes(), rdtype, ttl_s, rdata });
-                }
-            }
-            Ok(take_messages(py, &mut state))
-        })
-    }
-
-    /// Adds bulk-loaded records, starting at `segment`, until `min_bytes` of messages are ready.
-    ///
-    /// Returns the completed messages and the next segment, or `None` at the end of the zone.
-    fn add_bulk<'py>(
+    /// Adds one page of a zone, except its apex. Returns any completed messages, or `None` after the last page.
+    fn add_page<'py>(
         &self,
         py: Python<'py>,
-        bulk: &BulkZone,
-        segment: usize,
-        min_bytes: usize,
-    ) -> PyResult<(Vec<Bound<'py, PyBytes>>, Option<usize>)> {
+        zone: &BulkZone,
+        page: usize,
+    ) -> PyResult<Option<Vec<Bound<'py, PyBytes>>>> {
         catch_panic(|| {
-            let mut state = lock(&self.0);
-            let State { writer, skipped } = &mut *state;
-            let mut next = Some(segment);
-            while let Some(segment) = next.filter(|_| writer.ready_bytes() < min_bytes) {
-                next = bulk.0.for_each_record(segment, &mut |record| {
-                    if skipped.is_empty() || !skipped.contains(record.owner) {
-                        writer.add(record);
-                    }
-                });
+            let Some(nodes) = zone.0.nodes.page(page) else { return Ok(None) };
+            let mut writer = lock(&self.0);
+            for node in nodes.filter(|node| *node.name != *zone.0.apex) {
+                for (rrset, rdata) in node.rrsets().flat_map(|rrset| rrset.rdatas().map(move |rdata| (rrset, rdata))) {
+                    writer.add(&Record {
+                        owner: node.name,
+                        rdtype: rrset.rdtype,
+                        ttl_s: node.ttl_s(rrset, rdata),
+                        rdata,
+                    });
+                }
             }
-            Ok((take_messages(py, &mut state), next))
+            Ok(Some(take_messages(py, &mut writer)))
         })
     }
 
     /// Flushes and returns the remaining messages.
     fn finish<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
         catch_panic(|| {
-            let mut state = lock(&self.0);
-            state.writer.flush();
-            Ok(take_messages(py, &mut state))
+            let mut writer = lock(&self.0);
+            writer.flush();
+            Ok(take_messages(py, &mut writer))
         })
     }
 }
 
-fn take_messages<'py>(py: Python<'py>, state: &mut State) -> Vec<Bound<'py, PyBytes>> {
-    state.writer.take().iter().map(|message| PyBytes::new(py, message)).collect()
+fn take_messages<'py>(py: Python<'py>, writer: &mut transfer::MessageWriter) -> Vec<Bound<'py, PyBytes>> {
+    writer.take().iter().map(|message| PyBytes::new(py, message)).collect()
 }

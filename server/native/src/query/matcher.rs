@@ -1,26 +1,22 @@
-//! The query fast path: parse a query, look up its precompiled answer and write the response in place.
+//! The query fast path: parse a query, look up its records and write the response in place.
 //!
-//! Does not allocate or lock. Responses must be byte-identical to those of `server/answer/matcher.py`, which also
-//! handles all unusual queries.
+//! Does not lock. Responses must be byte-identical to those of `server/answer/responder.py`, which also handles
+//! everything except ordinary class IN queries.
 #![forbid(unsafe_code)]
 
-use crate::name::Name;
+use crate::name::leading_name;
 use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
-use crate::record::service_target_offset;
-use crate::table::entry::Answer;
-use crate::table::{Catalog, QueryCounters, ThreadCounters, Zone};
+use crate::query::lookup::{Lookup, TRUNCATED};
+use crate::query::writer::Writer;
+use crate::record::{A, AAAA, OPT};
+use crate::table::{Catalog, QueryCounters, ThreadCounters};
 
 const HEADER_LEN: usize = 12;
 const OPT_LEN: usize = 11;
 const OPTION_HEADER_LEN: usize = 4;
 const UDP_DEFAULT_LIMIT: usize = 512;
 const TCP_LIMIT: usize = 65535;
-const TRUNCATED: u16 = 0x0200;
 const RESPONSE: u16 = 0x8000;
-const TYPE_A: u16 = 1;
-const TYPE_AAAA: u16 = 28;
-const TYPE_OPT: u16 = 41;
-const TYPE_DS: u16 = 43;
 
 /// EDNS option codes that affect the response. Only COOKIE is answered natively.
 const NSID: u16 = 3;
@@ -46,8 +42,8 @@ pub struct ErrorResponse {
 pub struct Policy {
     /// Maximum UDP response size in bytes.
     pub payload: usize,
-    /// QTYPEs that are never precompiled.
-    pub computed: Box<[u16]>,
+    /// QTYPEs that Python answers.
+    pub meta_types: Box<[u16]>,
     pub minimal_responses: bool,
     pub rotate_addresses: bool,
     pub qtypes: QtypeIndex,
@@ -136,7 +132,9 @@ fn rotate_addresses(response: &mut [u8], mut pos: usize, qtype: u16) {
 
 /// Per-thread state for answering queries.
 pub struct Matcher {
-    name: Name,
+    /// The last QNAME, in lowercase.
+    name: Vec<u8>,
+    writer: Writer,
     thread: usize,
     /// The last query's cookie, or zeros if its length is not `COOKIE_LEN`.
     query_cookie: [u8; COOKIE_LEN],
@@ -145,7 +143,13 @@ pub struct Matcher {
 
 impl Matcher {
     pub fn new(thread: usize) -> Self {
-        Matcher { name: Name::new(), thread, query_cookie: [0; COOKIE_LEN], cookie: [0; COOKIE_LEN] }
+        Matcher {
+            name: Vec::new(),
+            writer: Writer::default(),
+            thread,
+            query_cookie: [0; COOKIE_LEN],
+            cookie: [0; COOKIE_LEN],
+        }
     }
 
     /// Overwrites the query in `buffer[..length]` with its response. The buffer must fit any response.
@@ -165,27 +169,24 @@ impl Matcher {
             query.cookie =
                 self.parse_options(&catalog.cookies, &buffer[query.end + OPT_LEN..length], client?, stream)?;
         }
-        let Some((zone, skipped)) = catalog.find_zone(&self.name) else {
-            let error = if catalog.complete { &policy.not_authoritative } else { &policy.not_ready };
-            policy.qtypes.add(&policy.out_of_zone[self.thread], qtype);
+        let served = catalog.find(&self.name, qtype);
+        policy.qtypes.add(&served.map_or(&policy.out_of_zone, |zone| &zone.counters)[self.thread], qtype);
+        let Some(zone) = served.and_then(|zone| zone.content.as_deref()) else {
+            let error =
+                if catalog.complete && served.is_none() { &policy.not_authoritative } else { &policy.not_ready };
             let length = self.put_error(buffer, &query, error, policy);
             return Some(Response { length, query });
         };
-        if (qtype == TYPE_DS && skipped == 0) || (query.dnssec_ok && zone.signed) {
-            return None;
-        }
-        let mut answer = find(&self.name, zone, qtype)?;
-        if answer.computed {
-            return None;
-        }
-        policy.qtypes.add(&zone.counters[self.thread], qtype);
-        if policy.minimal_responses && answer.counts[1] == 0 && service_target_offset(qtype).is_some() {
-            if let Some(trim) = answer.trims().last() {
-                (answer.body, answer.counts) = (&answer.body[..trim.size], trim.counts);
-            }
-        }
-        let length = self.put_response(buffer, &query, &answer, zone, policy);
-        if policy.rotate_addresses && matches!(qtype, TYPE_A | TYPE_AAAA) {
+        let (writer, dnssec) = (&mut self.writer, query.dnssec_ok && zone.is_signed);
+        writer.begin(&self.name, query.remaining(0).max(0) as usize);
+        let lookup = Lookup { zone, writer, qtype, dnssec, stream, minimal_responses: policy.minimal_responses };
+        let flags = lookup.run(catalog, &self.name);
+        let (body, counts) = if flags & TRUNCATED == 0 { (&*writer.body, writer.counts) } else { Default::default() };
+        put_header(buffer, &query, flags, &counts);
+        let end = query.end + body.len();
+        buffer[query.end..end].copy_from_slice(body);
+        let length = self.put_opt(buffer, end, &query, &[], policy);
+        if policy.rotate_addresses && matches!(qtype, A | AAAA) {
             rotate_addresses(&mut buffer[..length], query.end, qtype);
         }
         Some(Response { length, query })
@@ -197,13 +198,12 @@ impl Matcher {
         if header[2] > 7 || header[4..11] != [0, 1, 0, 0, 0, 0, 0] || header[11] > 1 {
             return None;
         }
-        let end = HEADER_LEN + self.name.read(&packet[HEADER_LEN..])? + 4;
-        if packet[HEADER_LEN..end - 5].contains(&0) {
-            return None; // A zero byte in a label is legal, but takes the slow path.
-        }
+        leading_name(&packet[HEADER_LEN..])?.clone_into(&mut self.name);
+        self.name.make_ascii_lowercase();
+        let end = HEADER_LEN + self.name.len() + 4;
         let question = packet.get(end - 4..end)?;
         let qtype = u16::from_be_bytes([question[0], question[1]]);
-        if question[2..] != [0, 1] || policy.computed.contains(&qtype) {
+        if question[2..] != [0, 1] || policy.meta_types.contains(&qtype) {
             return None;
         }
         let limit = if stream { TCP_LIMIT } else { UDP_DEFAULT_LIMIT };
@@ -214,14 +214,13 @@ impl Matcher {
         }
         let opt: &[u8; OPT_LEN] = packet.get(end..end + OPT_LEN)?.try_into().ok()?;
         let size = usize::from(u16::from_be_bytes([opt[9], opt[10]]));
-        if opt[..3] != [0, 0, TYPE_OPT as u8] || opt[5..7] != [0, 0] || packet.len() != end + OPT_LEN + size {
+        if opt[..3] != [0, 0, OPT as u8] || opt[5..7] != [0, 0] || packet.len() != end + OPT_LEN + size {
             return None;
         }
         query.dnssec_ok = opt[7] > 127;
         if !stream {
             let advertised = u16::from_be_bytes([opt[3], opt[4]]) as usize;
-            query.limit =
-                if advertised > UDP_DEFAULT_LIMIT { advertised.min(policy.payload) } else { UDP_DEFAULT_LIMIT };
+            query.limit = advertised.max(UDP_DEFAULT_LIMIT).min(policy.payload);
         }
         Some((query, qtype))
     }
@@ -271,32 +270,6 @@ impl Matcher {
         self.put_opt(buffer, query.end, query, &error.option, policy)
     }
 
-    fn put_response(
-        &self,
-        buffer: &mut [u8],
-        query: &Query,
-        answer: &Answer<'_>,
-        zone: &Zone,
-        policy: &Policy,
-    ) -> usize {
-        let remaining = query.remaining(0);
-        let soa = if answer.soa { zone.soa.answer() } else { Answer::default() };
-        let mut end = query.end;
-        if (answer.body.len() + soa.body.len()) as isize <= remaining {
-            put_header(buffer, query, answer.flags, &answer.counts);
-            end = put_body(buffer, end, query, answer, answer.body.len());
-            if answer.soa {
-                end = put_body(buffer, end, query, &soa, soa.body.len());
-            }
-        } else if let Some(trim) = answer.trims().find(|trim| trim.size as isize <= remaining) {
-            put_header(buffer, query, answer.flags, &trim.counts);
-            end = put_body(buffer, end, query, answer, trim.size);
-        } else {
-            put_header(buffer, query, answer.flags | TRUNCATED, &[0; 3]);
-        }
-        self.put_opt(buffer, end, query, &[], policy)
-    }
-
     /// Appends an OPT record if the query had one.
     fn put_opt(&self, buffer: &mut [u8], pos: usize, query: &Query, option: &[u8], policy: &Policy) -> usize {
         if !query.edns {
@@ -306,7 +279,7 @@ impl Matcher {
         let payload = (policy.payload as u16).to_be_bytes();
         let flags = if query.dnssec_ok { 0x80 } else { 0 };
         let data = ((cookie + option.len()) as u16).to_be_bytes();
-        let record = [0, 0, TYPE_OPT as u8, payload[0], payload[1], 0, 0, flags, 0, data[0], data[1]];
+        let record = [0, 0, OPT as u8, payload[0], payload[1], 0, 0, flags, 0, data[0], data[1]];
         buffer[pos..pos + OPT_LEN].copy_from_slice(&record);
         let mut end = pos + OPT_LEN;
         if query.cookie {
@@ -319,20 +292,6 @@ impl Matcher {
     }
 }
 
-/// Looks up the answer (RFC 1034 section 4.3.2). Returns `None` if the table lacks a required entry.
-fn find<'a>(name: &Name, zone: &'a Zone, qtype: u16) -> Option<Answer<'a>> {
-    if let Some(entry) = zone.nodes.find(name, 0) {
-        return Some(entry.answer(qtype).unwrap_or_else(|| entry.default()));
-    }
-    let encloser = (1..=name.labels()).find_map(|skipped| zone.nodes.find(name, skipped))?;
-    let below = encloser.below();
-    if below.wildcard.is_empty() {
-        return Some(below.default);
-    }
-    let wildcard = zone.nodes.get(below.hash, below.wildcard)?;
-    Some(wildcard.answer(qtype).unwrap_or(below.default))
-}
-
 /// Writes the flags and section counts, preserving the ID and QDCOUNT.
 fn put_header(buffer: &mut [u8], query: &Query, flags: u16, counts: &[u16; 3]) {
     let first = RESPONSE | flags | if query.recursion_desired { 0x0100 } else { 0 };
@@ -340,16 +299,4 @@ fn put_header(buffer: &mut [u8], query: &Query, flags: u16, counts: &[u16; 3]) {
     buffer[6..8].copy_from_slice(&counts[0].to_be_bytes());
     buffer[8..10].copy_from_slice(&counts[1].to_be_bytes());
     buffer[10..12].copy_from_slice(&(counts[2] + u16::from(query.edns)).to_be_bytes());
-}
-
-/// Copies the first `size` bytes of the body and adds the QNAME length to its relocatable pointers.
-fn put_body(buffer: &mut [u8], pos: usize, query: &Query, answer: &Answer<'_>, size: usize) -> usize {
-    let body = &mut buffer[pos..pos + size];
-    body.copy_from_slice(&answer.body[..size]);
-    let length = (query.end - HEADER_LEN - 4) as u16;
-    for offset in answer.relocations().take_while(|offset| offset + 1 < size) {
-        let pointer = u16::from_be_bytes([body[offset], body[offset + 1]]).wrapping_add(length);
-        body[offset..offset + 2].copy_from_slice(&pointer.to_be_bytes());
-    }
-    pos + size
 }

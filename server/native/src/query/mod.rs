@@ -2,6 +2,11 @@
 
 pub mod batch;
 pub mod cookie;
+mod denial;
+mod lookup;
 pub mod matcher;
+mod proxy;
+pub mod queue;
 pub mod rrl;
 pub mod worker;
+mod writer;

@@ -23,6 +23,13 @@ pub enum RrlAction {
 pub struct Network(pub Box<[u8]>, pub u32);
 
 impl Network {
+    pub fn contains_ip(&self, address: IpAddr) -> bool {
+        match address {
+            IpAddr::V4(address) => self.contains(&address.octets()),
+            IpAddr::V6(address) => self.contains(&address.octets()),
+        }
+    }
+
     fn contains(&self, address: &[u8]) -> bool {
         let (full_bytes, rest) = ((self.1 / 8) as usize, self.1 % 8);
         self.0.len() == address.len()

@@ -1,27 +1,25 @@
 //! UDP worker threads, one per socket. Workers never take the GIL; they queue slow-path queries for Python.
 #![forbid(unsafe_code)]
 
-use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant, SystemTime};
 
-use crate::query::batch::{self, Batch, EventFd};
+use crate::query::batch::{self, Batch, EventFd, BATCH_SIZE};
 use crate::query::cookie::Client;
 use crate::query::matcher::{Matcher, Response, CAPACITY};
-use crate::query::rrl::{Limiter, RrlAction};
-use crate::table::rcu::{lock, CatalogReader, SharedCatalog};
+use crate::query::proxy;
+use crate::query::queue::{miss_queue, Event, Queues, MISS_QUEUES};
+use crate::query::rrl::{Limiter, Network, RrlAction};
+use crate::table::rcu::{CatalogReader, SharedCatalog};
 use crate::table::Catalog;
 
 pub const DURATION_BUCKETS: usize = 24;
 
-/// Queue limit for slow-path queries. Further queries are shed, since their answers would arrive too late.
-const MAX_QUEUED_MISSES: usize = 1024;
 /// After a batch this large, skip poll(2) because more datagrams are probably waiting.
 const BUSY_BATCH_LEN: usize = 8;
 /// Bounds how long an idle worker keeps an old catalog alive.
@@ -30,13 +28,6 @@ const POLL_TIMEOUT_MS: i32 = 1000;
 const MAX_DRAIN_ERRORS: usize = 1000;
 const ERROR_BACKOFF: Duration = Duration::from_millis(1);
 
-/// A query that missed the fast path.
-pub struct Miss {
-    pub packet: Box<[u8]>,
-    pub peer: SocketAddr,
-    pub pktinfo: Option<(i32, i32, Vec<u8>)>,
-}
-
 #[derive(Default)]
 pub struct Counts {
     pub by_rcode: [AtomicU64; 16],
@@ -44,42 +35,15 @@ pub struct Counts {
     pub busy_ns: AtomicU64,
     pub dropped: AtomicU64,
     pub errors: AtomicU64,
-    pub shed: AtomicU64,
+    pub proxy_errors: AtomicU64,
 }
 
 /// State shared between a worker thread and Python.
 pub struct WorkerShared {
     pub counts: Counts,
-    /// Readable while `misses` is not empty.
-    pub ready: EventFd,
+    pub queues: Queues,
     wake: EventFd,
     is_stopping: AtomicBool,
-    misses: Mutex<VecDeque<Miss>>,
-}
-
-impl WorkerShared {
-    /// Dequeues up to `limit` queries.
-    pub fn take(&self, limit: usize) -> Vec<Miss> {
-        let mut misses = lock(&self.misses);
-        let count = misses.len().min(limit);
-        let batch = misses.drain(..count).collect();
-        if misses.is_empty() {
-            self.ready.clear();
-        }
-        batch
-    }
-
-    fn enqueue(&self, miss: Miss) {
-        let mut misses = lock(&self.misses);
-        if misses.len() >= MAX_QUEUED_MISSES {
-            self.counts.shed.fetch_add(1, Ordering::Relaxed);
-            return;
-        }
-        misses.push_back(miss);
-        if misses.len() == 1 {
-            self.ready.notify();
-        }
-    }
 }
 
 pub struct Worker {
@@ -89,19 +53,22 @@ pub struct Worker {
 
 impl Worker {
     /// Starts a worker. The socket must stay open until `stop` returns. `worker_id` selects the counters.
+    ///
+    /// `sample_intervals` has one entry for each query observer.
     pub fn start(
         shared: Arc<SharedCatalog>,
         limiter: Option<Arc<Limiter>>,
         socket: RawFd,
         worker_id: usize,
         pktinfo: bool,
+        proxies: Box<[Network]>,
+        sample_intervals: Vec<u64>,
     ) -> io::Result<Self> {
         let state = Arc::new(WorkerShared {
             counts: Counts::default(),
-            ready: EventFd::new()?,
+            queues: Queues::new(sample_intervals.len())?,
             wake: EventFd::new()?,
             is_stopping: AtomicBool::new(false),
-            misses: Mutex::new(VecDeque::with_capacity(MAX_QUEUED_MISSES)),
         });
         let thread_state = Arc::clone(&state);
         let thread = thread::Builder::new().name(format!("dns-udp-{worker_id}")).spawn(move || {
@@ -110,6 +77,9 @@ impl Worker {
                 view: CatalogReader::new(Arc::clone(&shared)),
                 shared: &shared,
                 matcher: Matcher::new(worker_id),
+                proxies,
+                taps: sample_intervals.into_iter().map(|interval| Tap { interval, to_skip: 0 }).collect(),
+                query: Vec::new(),
                 sampler: Sampler {
                     limiter: limiter.as_deref(),
                     until_sample: 1,
@@ -117,7 +87,7 @@ impl Worker {
                     epoch: Instant::now(),
                 },
             }
-            .run(socket, &mut Batch::new(CAPACITY, pktinfo));
+            .run(socket, &mut Batch::new(CAPACITY + proxy::MAX_HEADER_LEN, pktinfo));
         })?;
         Ok(Worker { state, thread: Some(thread) })
     }
@@ -139,21 +109,35 @@ impl Drop for Worker {
     }
 }
 
+/// The sampling state of a query observer.
+struct Tap {
+    interval: u64,
+    to_skip: u64,
+}
+
 struct WorkerLoop<'a> {
     state: &'a WorkerShared,
     view: CatalogReader,
     shared: &'a SharedCatalog,
     matcher: Matcher,
+    proxies: Box<[Network]>,
+    taps: Vec<Tap>,
+    /// A copy of the current query if it is sampled, because the response overwrites it.
+    query: Vec<u8>,
     sampler: Sampler<'a>,
 }
 
 impl WorkerLoop<'_> {
     fn run(mut self, socket: RawFd, batch: &mut Batch) {
         let (mut received, mut errors) = (0, 0);
+        let mut woke = Instant::now();
         loop {
+            let finished = Instant::now();
+            let busy = finished - std::mem::replace(&mut woke, finished);
             let is_stopping = self.state.is_stopping.load(Ordering::Acquire);
             if received < BUSY_BATCH_LEN && !is_stopping {
                 batch::wait(socket, &self.state.wake, POLL_TIMEOUT_MS);
+                woke = Instant::now();
             }
             received = match batch.receive(socket) {
                 Ok(received) => {
@@ -172,6 +156,9 @@ impl WorkerLoop<'_> {
                     0
                 }
             };
+            // A backlog after waiting means that the worker was waiting for the CPU, not for queries.
+            let idle = if received < BATCH_SIZE { woke - finished } else { Duration::ZERO };
+            self.state.queues.credit(idle, busy);
             if received == 0 && is_stopping {
                 return;
             }
@@ -190,29 +177,53 @@ impl WorkerLoop<'_> {
     /// Answers a batch from a single catalog version.
     fn answer(&mut self, batch: &mut Batch, received: usize, socket: RawFd) {
         let started = Instant::now();
-        let now_s = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs() as u32);
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let (now_s, time_ns) = (now.as_secs() as u32, now.as_nanos() as u64);
         let (counts, policy, catalog) = (&self.state.counts, &self.shared.policy, self.view.catalog());
         let mut by_rcode = [0u64; 16];
         for index in 0..received {
-            let client = batch.peer(index).map(|peer| Client { address: peer.ip(), now_s });
-            let (buffer, length) = batch.datagram(index);
-            let response = self.matcher.answer(catalog, policy, buffer, length, client, false);
-            let (Some(response), Some(client)) = (response, client) else {
-                let packet = buffer[..length].into();
-                if let Some(peer) = batch.peer(index) {
-                    self.state.enqueue(Miss { packet, peer, pktinfo: batch.pktinfo(index) });
-                }
+            let Some(peer) = batch.peer(index) else { continue };
+            let (datagram, end) = batch.datagram(index);
+            let is_proxied = self.proxies.iter().any(|network| network.contains_ip(peer.ip()));
+            let header = if is_proxied { proxy::parse_header(&datagram[..end], peer) } else { Some((0, peer)) };
+            let Some((start, source)) = header else {
+                counts.proxy_errors.fetch_add(1, Ordering::Relaxed);
+                continue;
+            };
+            if self.taps.iter().any(|tap| tap.to_skip == 0) {
+                datagram[start..end].clone_into(&mut self.query);
+            }
+            let (buffer, client) = (&mut datagram[start..], Client { address: source.ip(), now_s });
+            let Some(response) = self.matcher.answer(catalog, policy, buffer, end - start, Some(client), false) else {
+                self.state.queues.push(miss_queue(&datagram[start..end]), || {
+                    let packet = batch.datagram(index).0[..end].into();
+                    Event { packet, peer, pktinfo: batch.pktinfo(index), reply: Vec::new(), time_ns }
+                });
                 continue;
             };
             let rcode = buffer[3] & 0xF;
             let length = match self.sampler.check(buffer, &response, &self.matcher, catalog, client) {
                 None => response.length,
                 Some(RrlAction::Slip) => self.matcher.slip(buffer, &response, policy),
-                Some(RrlAction::Drop) => {
-                    counts.dropped.fetch_add(1, Ordering::Relaxed);
-                    continue;
-                }
+                Some(RrlAction::Drop) => 0,
             };
+            for (queue, tap) in (MISS_QUEUES..).zip(&mut self.taps) {
+                if tap.to_skip == 0 {
+                    tap.to_skip = tap.interval;
+                    self.state.queues.push(queue, || {
+                        let (packet, reply) = (self.query.clone(), buffer[..length].into());
+                        Event { packet, peer: source, pktinfo: None, reply, time_ns }
+                    });
+                }
+                tap.to_skip -= 1;
+            }
+            if length == 0 {
+                counts.dropped.fetch_add(1, Ordering::Relaxed);
+                continue;
+            }
+            if is_proxied {
+                datagram.copy_within(start..start + length, 0);
+            }
             batch.reply(index, length);
             by_rcode[rcode as usize] += 1;
         }

@@ -1,19 +1,21 @@
-//! Compiled zone tables, immutable once published except for their counters. See docs/development/compiled-zone.md.
+//! The zone store, immutable once published except for its counters. See docs/development/zone-store.md.
 #![forbid(unsafe_code)]
 
-pub mod entry;
-mod map;
+mod chain;
 pub mod nodes;
 pub mod rcu;
+pub mod zone;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use crate::name::Name;
+use crate::name::{hash, suffixes, MAX_NAME_LEN};
 use crate::query::cookie::Cookies;
-use crate::table::entry::OwnedAnswer;
-use crate::table::map::{Map, Named};
-use crate::table::nodes::Nodes;
+use crate::record::DS;
+use crate::table::nodes::Buckets;
+use crate::table::zone::Zone;
+
+const ZONE_BUCKETS: usize = 1 << 14;
 
 /// One thread's query counts by QTYPE.
 ///
@@ -47,54 +49,47 @@ impl QueryCounters {
 /// Query counters, indexed by thread.
 pub type ThreadCounters = Arc<[QueryCounters]>;
 
-/// One version of a zone.
 #[derive(Clone)]
-pub struct Zone {
+pub struct ServedZone {
     pub apex: Box<[u8]>,
-    /// Version number assigned by Python.
-    pub version: u64,
-    pub nodes: Nodes,
-    pub soa: Arc<OwnedAnswer>,
-    /// Whether the zone is signed, in which case Python answers queries with the DO bit.
-    pub signed: bool,
+    /// `None` while the zone is unavailable.
+    pub content: Option<Arc<Zone>>,
     pub counters: ThreadCounters,
 }
 
-impl Named for Zone {
-    fn name(&self) -> &[u8] {
-        &self.apex
-    }
-}
-
-/// A snapshot of all served zones.
+/// A snapshot of all served zones. Copying it takes constant time.
 #[derive(Clone)]
 pub struct Catalog {
-    pub zones: Map<Zone>,
+    pub zones: Buckets<Arc<[ServedZone]>>,
     /// Whether all zones are loaded, so that queries for other names can be refused.
     pub complete: bool,
-    /// Bit set of the label counts of all apexes seen so far. Lookups skip suffixes of other lengths.
-    depths: u128,
+    /// The lengths of all apexes seen so far. Lookups skip suffixes of other lengths.
+    lengths: [bool; MAX_NAME_LEN + 1],
     pub cookies: Cookies,
 }
 
 impl Catalog {
     pub fn new() -> Self {
-        Catalog { zones: Map::with_capacity(0), complete: false, depths: 0, cookies: Cookies::default() }
+        let zones = Buckets::new(ZONE_BUCKETS);
+        Catalog { zones, complete: false, lengths: [false; MAX_NAME_LEN + 1], cookies: Cookies::default() }
     }
 
-    pub fn put(&mut self, zone: Zone) {
-        let mut apex = Name::new();
-        if apex.read(&zone.apex).is_some() {
-            self.depths |= 1 << apex.labels();
-            self.zones.put(Arc::new(zone));
-        }
+    pub fn get(&self, apex: &[u8]) -> Option<&ServedZone> {
+        self.zones.get(hash(apex)).iter().find(|zone| *zone.apex == *apex)
     }
 
-    /// Returns the closest enclosing zone and the number of labels between the name and its apex.
-    pub fn find_zone(&self, name: &Name) -> Option<(&Arc<Zone>, usize)> {
-        let labels = name.labels();
-        (0..=labels)
-            .filter(|skipped| self.depths >> (labels - skipped) & 1 == 1)
-            .find_map(|skipped| Some((self.zones.get(name, skipped)?, skipped)))
+    /// Adds, replaces or removes a zone.
+    pub fn set(&mut self, apex: &[u8], zone: Option<ServedZone>) {
+        self.lengths[apex.len()] = true;
+        let others = self.zones.get(hash(apex)).iter().filter(|zone| *zone.apex != *apex);
+        let bucket = others.cloned().chain(zone).collect();
+        self.zones.set(hash(apex), bucket);
+    }
+
+    /// Returns the zone that answers a question. DS is in the parent, if that is served (RFC 4035 section 3.1.4.1).
+    pub fn find(&self, name: &[u8], qtype: u16) -> Option<&ServedZone> {
+        let mut zones = suffixes(name).filter(|apex| self.lengths[apex.len()]).filter_map(|apex| self.get(apex));
+        let closest = zones.next()?;
+        Some(if qtype == DS && closest.apex.len() == name.len() { zones.next().unwrap_or(closest) } else { closest })
     }
 }

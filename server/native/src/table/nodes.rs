@@ -1,243 +1,239 @@
-//! The names of one zone version, in a copy-on-write hash map with one allocation per segment.
+//! A compact copy-on-write hash table of names and their wire-format RRsets.
 //!
-//! A segment contains a slot count (u32), the slots and the entries. A slot contains the low half of the hash (u32)
-//! and the entry's offset (u32, 0 if empty). Versions share their unchanged segments.
+//! ```text
+//! segment = count:u32 (hash:u32 end:u32)* node*     sorted by hash
+//! node    = children:u32 length:u8 name rrset*      sorted by type
+//! rrset   = type:u16 ttl:u32 length:u32 (rdlength:u16 rdata)*
+//! ```
 
+use std::iter;
 use std::sync::Arc;
 
-use crate::name::Name;
-use crate::table::entry::{u32_at, Entry};
+use crate::name::hash;
+use crate::record::{has_valid_names, NSEC3, RRSIG};
 
-/// Target average number of entries per segment, which bounds the cost of an update.
-const SEGMENT_ENTRIES: usize = 32;
-const HEADER_LEN: usize = 4;
-const SLOT_LEN: usize = 8;
+const PAGE_LEN: usize = 128;
+/// The table grows when the average segment has more nodes than this.
+const MAX_SEGMENT_NODES: usize = 16;
 
+/// An array of hash buckets in pages, so that a new version copies only the pages that it changes.
 #[derive(Clone)]
-pub struct Nodes {
-    segments: Vec<Arc<[u8]>>,
-    entries: usize,
+pub struct Buckets<T> {
+    pages: Vec<Arc<[T]>>,
+    len: usize,
 }
 
-/// A new entry for a name, or its deletion if `entry` is `None`.
-pub struct Change {
-    pub hash: u64,
-    pub name: Box<[u8]>,
-    pub entry: Option<Vec<u8>>,
-}
-
-impl Change {
-    /// Creates a change that deletes a wire-format name.
-    pub fn removal(bytes: &[u8]) -> Option<Self> {
-        let mut name = Name::new();
-        name.read(bytes)?;
-        Some(Change { hash: name.hash(0), name: bytes.into(), entry: None })
-    }
-}
-
-impl Nodes {
-    /// Returns the number of segments needed for `entries` entries.
-    pub fn segments_for(entries: usize) -> usize {
-        entries.div_ceil(SEGMENT_ENTRIES).next_power_of_two()
+impl<T: Clone + Default> Buckets<T> {
+    pub fn new(len: usize) -> Self {
+        Buckets { pages: vec![vec![T::default(); len.min(PAGE_LEN)].into(); len.div_ceil(PAGE_LEN)], len }
     }
 
-    /// Returns the segment index for a hash. `segments` must be a power of two.
-    pub fn segment_of(hash: u64, segments: usize) -> usize {
-        (hash >> 32) as usize & (segments - 1)
+    /// Maps hashes to buckets in ascending order.
+    fn index(&self, hash: u32) -> usize {
+        ((u64::from(hash) * self.len as u64) >> 32) as usize
     }
 
-    pub fn from_segments(segments: Vec<Arc<[u8]>>, entries: usize) -> Self {
-        Nodes { segments, entries }
+    pub fn get(&self, hash: u32) -> &T {
+        let index = self.index(hash);
+        &self.pages[index / PAGE_LEN][index % PAGE_LEN]
     }
 
-    pub fn empty(expected: usize) -> Self {
-        let segments = Nodes::segments_for(expected);
-        Nodes { segments: vec![build_segment(&[]); segments], entries: 0 }
+    pub fn set(&mut self, hash: u32, bucket: T) {
+        let index = self.index(hash);
+        Arc::make_mut(&mut self.pages[index / PAGE_LEN])[index % PAGE_LEN] = bucket;
     }
 
-    pub fn len(&self) -> usize {
-        self.entries
-    }
-
-    pub fn get(&self, hash: u64, name: &[u8]) -> Option<Entry<'_>> {
-        let segment = &*self.segments[Nodes::segment_of(hash, self.segments.len())];
-        let slots = u32_at(segment, 0) as usize;
-        let mut slot = first_slot(hash, slots);
-        loop {
-            let pos = HEADER_LEN + slot * SLOT_LEN;
-            let start = u32_at(segment, pos + 4) as usize;
-            if start == 0 {
-                return None;
-            }
-            if u32_at(segment, pos) == hash as u32 {
-                let entry = Entry::read(&segment[start..]);
-                if entry.name == name {
-                    return Some(entry);
-                }
-            }
-            slot = if slot + 1 == slots { 0 } else { slot + 1 };
-        }
-    }
-
-    /// Looks up `name` without its first `skipped` labels.
-    pub fn find(&self, name: &Name, skipped: usize) -> Option<Entry<'_>> {
-        self.get(name.hash(skipped), name.suffix(skipped))
-    }
-
-    /// Applies the changes, rebuilding only the affected segments.
-    pub fn apply(&mut self, mut changes: Vec<Change>) {
-        let count = self.segments.len();
-        if self.entries + changes.len() > count * SEGMENT_ENTRIES * 2 {
-            self.grow(changes.len());
-        }
-        let count = self.segments.len();
-        changes.sort_by_key(|change| Nodes::segment_of(change.hash, count));
-        for changes in changes.chunk_by(|a, b| Nodes::segment_of(a.hash, count) == Nodes::segment_of(b.hash, count)) {
-            let index = Nodes::segment_of(changes[0].hash, count);
-            let before = Arc::clone(&self.segments[index]);
-            let mut retained: Vec<_> = entries(&before).collect();
-            self.entries -= retained.len();
-            retained.retain(|(hash, bytes)| {
-                let name = Entry::read(bytes).name;
-                !changes.iter().any(|change| change.hash as u32 == *hash && *change.name == *name)
-            });
-            let new = changes.iter().filter_map(|change| Some((change.hash as u32, change.entry.as_deref()?)));
-            retained.extend(new);
-            self.entries += retained.len();
-            self.segments[index] = build_segment(&retained);
-        }
-    }
-
-    /// Returns the number of segments.
-    pub fn segments(&self) -> usize {
-        self.segments.len()
-    }
-
-    /// Iterates over the entries of one segment.
-    pub fn segment(&self, index: usize) -> Option<impl Iterator<Item = Entry<'_>>> {
-        let segment = self.segments.get(index)?;
-        Some(entries(segment).map(|(_, bytes)| Entry::read(bytes)))
-    }
-
-    /// Iterates over a segment's encoded entries, each with the low half of its hash.
-    pub fn raw_entries(&self, index: usize) -> impl Iterator<Item = (u32, &[u8])> {
-        entries(&self.segments[index])
-    }
-
-    /// Returns a segment for reuse in another version.
-    pub fn share_segment(&self, index: usize) -> Arc<[u8]> {
-        Arc::clone(&self.segments[index])
-    }
-
-    fn grow(&mut self, extra: usize) {
-        let count = Nodes::segments_for((self.entries + extra) * 2);
-        let mut parts: Vec<Vec<(u32, &[u8])>> = vec![Vec::new(); count];
-        for before in &self.segments {
-            for (hash, bytes) in entries(before) {
-                let mut name = Name::new();
-                if name.read(Entry::read(bytes).name).is_some() {
-                    parts[Nodes::segment_of(name.hash(0), count)].push((hash, bytes));
-                }
-            }
-        }
-        self.segments = parts.iter().map(|part| build_segment(part)).collect();
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.pages.iter().flat_map(|page| page.iter())
     }
 }
 
-/// Builds a segment from (low half of hash, encoded entry) pairs.
-pub fn build_segment(entries: &[(u32, &[u8])]) -> Arc<[u8]> {
-    build_segment_in(&mut Vec::new(), entries)
+pub fn u16_at(bytes: &[u8], pos: usize) -> u16 {
+    u16::from_be_bytes([bytes[pos], bytes[pos + 1]])
 }
 
-/// Builds a segment, using `bytes` as scratch space.
-pub fn build_segment_in(bytes: &mut Vec<u8>, entries: &[(u32, &[u8])]) -> Arc<[u8]> {
-    let slots = (entries.len() * 3 / 2 + 1).max(2);
-    bytes.clear();
-    bytes.resize(HEADER_LEN + slots * SLOT_LEN, 0);
-    bytes[..HEADER_LEN].copy_from_slice(&(slots as u32).to_le_bytes());
-    for (hash, entry) in entries {
-        let mut slot = first_slot(u64::from(*hash), slots);
-        while u32_at(bytes, HEADER_LEN + slot * SLOT_LEN + 4) != 0 {
-            slot = if slot + 1 == slots { 0 } else { slot + 1 };
-        }
-        let (pos, start) = (HEADER_LEN + slot * SLOT_LEN, bytes.len() as u32);
-        bytes[pos..pos + 4].copy_from_slice(&hash.to_le_bytes());
-        bytes[pos + 4..pos + SLOT_LEN].copy_from_slice(&start.to_le_bytes());
-        bytes.extend_from_slice(entry);
+pub fn u32_at(bytes: &[u8], pos: usize) -> u32 {
+    u32::from_be_bytes(bytes[pos..pos + 4].try_into().expect("slice should be 4 bytes"))
+}
+
+#[derive(Clone, Copy)]
+pub struct RRset<'a> {
+    pub rdtype: u16,
+    pub ttl_s: u32,
+    records: &'a [u8],
+}
+
+impl<'a> RRset<'a> {
+    pub fn rdatas(self) -> impl Iterator<Item = &'a [u8]> {
+        let mut rest = self.records;
+        iter::from_fn(move || {
+            let (length, tail) = rest.split_first_chunk()?;
+            let rdata;
+            (rdata, rest) = tail.split_at(u16::from_be_bytes(*length).into());
+            Some(rdata)
+        })
     }
-    bytes.as_slice().into()
+
+    pub fn first(self) -> &'a [u8] {
+        self.rdatas().next().expect("RRset should not be empty")
+    }
 }
 
-/// Iterates over (low half of hash, encoded entry) pairs.
+/// Appends an encoded RRset. Returns `None` if it is empty or its RDATA could not be served.
+pub fn put_rrset<'a>(out: &mut Vec<u8>, rdtype: u16, ttl_s: u32, rdatas: impl Iterator<Item = &'a [u8]>) -> Option<()> {
+    out.extend(rdtype.to_be_bytes());
+    out.extend(ttl_s.to_be_bytes());
+    out.extend([0; 4]);
+    let start = out.len();
+    for rdata in rdatas {
+        out.extend(u16::try_from(rdata.len()).ok().filter(|_| has_valid_names(rdtype, rdata))?.to_be_bytes());
+        out.extend_from_slice(rdata);
+    }
+    let length = u32::try_from(out.len() - start).ok()?;
+    out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+    (length > 0).then_some(())
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Node<'a> {
+    pub name: &'a [u8],
+    /// Number of existing names directly below this one.
+    pub children: u32,
+    /// Encoded RRsets.
+    pub data: &'a [u8],
+}
+
+impl<'a> Node<'a> {
+    fn decode(bytes: &'a [u8]) -> Self {
+        let (name, data) = bytes[5..].split_at(bytes[4].into());
+        Node { name, children: u32_at(bytes, 0), data }
+    }
+
+    pub fn rrsets(self) -> impl Iterator<Item = RRset<'a>> {
+        let mut rest = self.data;
+        iter::from_fn(move || {
+            let (head, tail) = rest.split_first_chunk::<10>()?;
+            let records;
+            (records, rest) = tail.split_at(u32_at(head, 6) as usize);
+            Some(RRset { rdtype: u16_at(head, 0), ttl_s: u32_at(head, 2), records })
+        })
+    }
+
+    pub fn get(self, rdtype: u16) -> Option<RRset<'a>> {
+        self.rrsets().find(|rrset| rrset.rdtype >= rdtype).filter(|rrset| rrset.rdtype == rdtype)
+    }
+
+    pub fn has(self, rdtype: u16) -> bool {
+        self.get(rdtype).is_some()
+    }
+
+    /// Returns whether queries can match the name. NSEC3 records do not create one (RFC 5155 section 7.2.8).
+    pub fn exists(self) -> bool {
+        self.children > 0
+            || self.rrsets().any(|rrset| !matches!(rrset.rdtype, NSEC3 | RRSIG))
+            || (!self.data.is_empty() && !self.has(NSEC3))
+    }
+
+    /// Returns a record's TTL. A signature has the TTL of the RRset that it covers (RFC 4034 section 3).
+    pub fn ttl_s(self, rrset: RRset<'a>, rdata: &[u8]) -> u32 {
+        let covered = rdata.first_chunk().filter(|_| rrset.rdtype == RRSIG);
+        covered.and_then(|rdtype| self.get(u16::from_be_bytes(*rdtype))).unwrap_or(rrset).ttl_s
+    }
+}
+
+/// Iterates over the hashes and encoded nodes of a segment.
 fn entries(segment: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
-    let slots = u32_at(segment, 0) as usize;
-    let offsets = (0..slots).map(|slot| HEADER_LEN + slot * SLOT_LEN);
-    offsets.filter_map(|pos| {
-        let start = u32_at(segment, pos + 4) as usize;
-        let bytes = segment.get(start..).filter(|_| start != 0)?;
-        Some((u32_at(segment, pos), &bytes[..u32_at(bytes, 0) as usize]))
+    let (count, rest) = segment.split_first_chunk().unwrap_or((&[0; 4], &[]));
+    let (directory, nodes) = rest.split_at(8 * u32::from_be_bytes(*count) as usize);
+    directory.chunks_exact(8).scan(0, move |start, entry| {
+        let end = u32_at(entry, 4) as usize;
+        Some((u32_at(entry, 0), &nodes[std::mem::replace(start, end)..end]))
     })
 }
 
-fn first_slot(hash: u64, slots: usize) -> usize {
-    (((hash & 0xFFFF_FFFF) * slots as u64) >> 32) as usize
+/// A reusable buffer that fills the segments of a table with nodes in ascending hash order.
+#[derive(Default)]
+pub struct SegmentWriter {
+    hash: u32,
+    directory: Vec<u8>,
+    nodes: Vec<u8>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::{Change, Nodes};
-    use crate::name::Name;
-    use crate::table::entry::{begin_entry, end_entry, put_simple};
-
-    fn name(index: u32) -> Vec<u8> {
-        let label = index.to_string();
-        let mut bytes = vec![label.len() as u8];
-        bytes.extend_from_slice(label.as_bytes());
-        bytes.extend_from_slice(b"\x04test\x00");
-        bytes
-    }
-
-    fn hash(bytes: &[u8]) -> u64 {
-        let mut read = Name::new();
-        read.read(bytes).unwrap();
-        read.hash(0)
-    }
-
-    fn put(index: u32, content: u32) -> Change {
-        let name = name(index);
-        let mut entry = Vec::new();
-        let start = begin_entry(&mut entry, &name);
-        put_simple(&mut entry, 1, 1, &content.to_le_bytes());
-        end_entry(&mut entry, start);
-        Change { hash: hash(&name), name: name.into(), entry: Some(entry) }
-    }
-
-    fn find(nodes: &Nodes, index: u32) -> Option<u32> {
-        let name = name(index);
-        let body = nodes.get(hash(&name), &name)?.answer(1)?.body;
-        Some(u32::from_le_bytes(body.try_into().unwrap()))
-    }
-
-    #[test]
-    fn entries_are_found_until_removed() {
-        let mut nodes = Nodes::empty(10);
-        for start in (0..5000).step_by(50) {
-            nodes.apply((start..start + 50).map(|index| put(index, index)).collect());
+impl SegmentWriter {
+    pub fn push(&mut self, table: &mut Nodes, hash: u32, node: Node<'_>) {
+        if table.segments.index(hash) != table.segments.index(self.hash) {
+            self.flush(table);
         }
-        assert!((0..5000).all(|index| find(&nodes, index) == Some(index)));
-        assert_eq!(find(&nodes, 5000), None);
-        nodes.apply((0..5000).step_by(2).map(|index| Change { entry: None, ..put(index, 0) }).collect());
-        assert!((0..5000).all(|index| find(&nodes, index).is_some() == (index % 2 == 1)));
-        assert_eq!(nodes.len(), 2500);
+        self.hash = hash;
+        self.nodes.extend(node.children.to_be_bytes());
+        self.nodes.push(node.name.len() as u8);
+        self.nodes.extend_from_slice(node.name);
+        self.nodes.extend_from_slice(node.data);
+        self.directory.extend(hash.to_be_bytes());
+        self.directory.extend(u32::try_from(self.nodes.len()).expect("segment should be below 4 GiB").to_be_bytes());
+        table.len += 1;
     }
 
-    #[test]
-    fn updates_do_not_affect_older_versions() {
-        let mut nodes = Nodes::empty(100);
-        nodes.apply((0..100).map(|index| put(index, index)).collect());
-        let before = nodes.clone();
-        nodes.apply(vec![put(7, 1000), Change { entry: None, ..put(8, 0) }]);
-        assert_eq!((find(&before, 7), find(&before, 8)), (Some(7), Some(8)));
-        assert_eq!((find(&nodes, 7), find(&nodes, 8)), (Some(1000), None));
+    pub fn flush(&mut self, table: &mut Nodes) {
+        if !self.nodes.is_empty() {
+            self.directory.splice(..0, (self.directory.len() as u32 / 8).to_be_bytes());
+            self.directory.append(&mut self.nodes);
+            table.segments.set(self.hash, self.directory[..].into());
+            self.directory.clear();
+        }
+    }
+}
+
+#[derive(Clone)]
+pub struct Nodes {
+    segments: Buckets<Arc<[u8]>>,
+    len: usize,
+}
+
+impl Nodes {
+    pub fn with_capacity(nodes: usize) -> Self {
+        Nodes { segments: Buckets::new(2 * nodes / MAX_SEGMENT_NODES + 1), len: 0 }
+    }
+
+    /// Looks up a lowercase name.
+    pub fn get(&self, name: &[u8]) -> Option<Node<'_>> {
+        let hash = hash(name);
+        let candidates = entries(self.segments.get(hash)).filter(|entry| entry.0 == hash);
+        candidates.map(|entry| Node::decode(entry.1)).find(|node| node.name == name)
+    }
+
+    /// Adds or replaces a node, or removes it if it has neither data nor children.
+    pub fn put(&mut self, node: Node<'_>, writer: &mut SegmentWriter) {
+        let hash = hash(node.name);
+        let segment = Arc::clone(self.segments.get(hash));
+        let mut nodes = Vec::with_capacity(2 * MAX_SEGMENT_NODES);
+        nodes.extend(entries(&segment).map(|(hash, bytes)| (hash, Node::decode(bytes))));
+        self.len -= nodes.len();
+        nodes.retain(|other| other.0 != hash || other.1.name != node.name);
+        if node.children > 0 || !node.data.is_empty() {
+            nodes.insert(nodes.partition_point(|other| other.0 < hash), (hash, node));
+        }
+        self.segments.set(hash, Arc::default());
+        nodes.into_iter().for_each(|(hash, node)| writer.push(self, hash, node));
+        writer.flush(self);
+        if self.len > self.segments.len * MAX_SEGMENT_NODES {
+            for page in std::mem::replace(self, Nodes::with_capacity(self.len)).segments.pages {
+                let nodes = page.iter().flat_map(|segment| entries(segment));
+                nodes.for_each(|(hash, bytes)| writer.push(self, hash, Node::decode(bytes)));
+            }
+            writer.flush(self);
+        }
+    }
+
+    /// Iterates over about a thousand nodes, or returns `None` after the last page.
+    pub fn page(&self, page: usize) -> Option<impl Iterator<Item = Node<'_>>> {
+        Some(
+            self.segments
+                .pages
+                .get(page)?
+                .iter()
+                .flat_map(|segment| entries(segment))
+                .map(|entry| Node::decode(entry.1)),
+        )
     }
 }

@@ -1,0 +1,64 @@
+//! Selection of NSEC and NSEC3 proofs (RFC 4035 section 3.1.3, RFC 5155 section 7.2). Mirrors `server/zone/dnssec.py`.
+#![forbid(unsafe_code)]
+
+use crate::name::{descend, parent, suffixes, wildcard};
+use crate::query::lookup::{Match, Step};
+use crate::record::{DS, NSEC, NSEC3};
+use crate::table::nodes::Node;
+use crate::table::zone::Zone;
+
+/// The distinct owners of a response's proofs. Methods return `None` if the zone lacks a record.
+pub struct Proofs<'a> {
+    zone: &'a Zone,
+    pub rdtype: u16,
+    pub nodes: Vec<Node<'a>>,
+}
+
+impl<'a> Proofs<'a> {
+    pub fn new(zone: &'a Zone) -> Self {
+        Proofs { zone, rdtype: if zone.parameters.is_empty() { NSEC } else { NSEC3 }, nodes: Vec::new() }
+    }
+
+    /// Adds the proofs that one step needs, if any.
+    pub fn prove(&mut self, step: &Step<'_>) -> Option<()> {
+        let (name, node, is_nsec) = (&*step.name, step.node, self.rdtype == NSEC);
+        match (step.kind, step.rrset) {
+            (Match::Cut, _) if node.has(DS) => Some(()),
+            // Without a matching NSEC3 record, the name is covered by opt-out (RFC 5155 section 7.2.4).
+            (Match::Cut | Match::Exact, None) if is_nsec => self.add(node.name, false),
+            (Match::Cut | Match::Exact, None) => {
+                self.add(node.name, true).or_else(|| self.add_encloser(node.name).map(drop))
+            }
+            (Match::Wildcard, Some(_)) if is_nsec => self.add(name, false),
+            (Match::Wildcard, Some(_)) => self.add(descend(parent(node.name)?, name).next()?, false),
+            (Match::Wildcard, None) if is_nsec => self.add(name, false).and(self.add(node.name, false)),
+            (Match::Missing, _) if is_nsec => self.add(name, false).and(self.add(&wildcard(node.name), false)),
+            (Match::Wildcard | Match::Missing, _) => {
+                let encloser = self.add_encloser(name).unwrap_or(&self.zone.apex);
+                self.add(&wildcard(encloser), step.kind == Match::Wildcard)
+            }
+            _ => Some(()),
+        }
+    }
+
+    /// Adds the record that matches the name or, unless `exact`, covers it.
+    fn add(&mut self, name: &[u8], exact: bool) -> Option<()> {
+        let zone = self.zone;
+        let chain = zone.chains.get(&zone.parameters)?;
+        let hashed = (self.rdtype == NSEC3).then(|| zone.hashed_owner(name));
+        let name = hashed.as_deref().unwrap_or(name);
+        let owner = chain.predecessor(&zone.apex, name).filter(|owner| !exact || *owner == name)?;
+        if self.nodes.iter().all(|node| node.name != owner) {
+            self.nodes.push(zone.nodes.get(owner)?);
+        }
+        Some(())
+    }
+
+    /// Proves and returns the closest provable encloser (RFC 5155 section 7.2.1).
+    fn add_encloser<'b>(&mut self, name: &'b [u8]) -> Option<&'b [u8]> {
+        let (next_closer, encloser) = suffixes(name)
+            .zip(suffixes(name).skip(1))
+            .find(|(_, ancestor)| self.zone.existing(ancestor).is_some() && self.add(ancestor, true).is_some())?;
+        self.add(next_closer, false).map(|()| encloser)
+    }
+}

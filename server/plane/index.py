@@ -1,0 +1,88 @@
+"""A zone index whose content is in native memory. Python objects are created only for the names that are read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
+from typing import Final
+
+from server._native import BulkZone
+from server.protocol.presentation import format_name
+from server.zone.index import RRsetsByType, ZoneChanges, ZoneIndex
+from server.zone.validation import InvalidZoneError
+from zonemodel.name import WireName
+from zonemodel.rrset import RRset
+
+_BATCH_SIZE: Final = 1000
+"""Owners per native call, which bounds how long the GIL is held."""
+
+
+class NativeIndex(ZoneIndex):
+    """A view of a native zone. Creating a version raises InvalidZoneError if native code rejects an RRset."""
+
+    __slots__ = ("bulk", "origin", "sets")
+
+    def __init__(self, bulk: BulkZone) -> None:
+        self.bulk = bulk
+        self.origin = WireName(bulk.apex)
+        self.sets = _RRsetView(bulk)
+
+    @classmethod
+    def convert(cls, index: ZoneIndex) -> NativeIndex:
+        """Copy an index to native memory, unless it is already there."""
+        if isinstance(index, NativeIndex):
+            return index
+        return cls(BulkZone(index.origin, len(index.sets)))._with_owners(index.sets.items())
+
+    def with_changes(self, changes: ZoneChanges) -> NativeIndex:
+        return self._with_owners(self._edited_owners(changes).items())
+
+    def _with_owners(self, owners: Iterable[tuple[WireName, RRsetsByType]]) -> NativeIndex:
+        bulk = self.bulk
+        rest = ((owner, [(each.rdtype, each.ttl_s, each.rdatas) for each in sets.values()]) for owner, sets in owners)
+        try:
+            while batch := list(islice(rest, _BATCH_SIZE)):
+                bulk = bulk.with_owners(batch)
+        except (ValueError, RuntimeError) as error:  # RuntimeError is a Rust panic.
+            raise InvalidZoneError(f"cannot update the zone {format_name(self.origin)}: {error}") from error
+        return NativeIndex(bulk)
+
+    def child_count(self, name: WireName) -> int | None:
+        return self.bulk.child_count(name)
+
+    def has(self, name: WireName, type_: int) -> bool:
+        return self.bulk.has(name, type_)
+
+    def owners_of(self, type_: int) -> Iterator[WireName]:
+        return _owners(self.bulk, type_)
+
+    def chain_length(self, parameters: bytes) -> int:
+        return self.bulk.chain_length(parameters)
+
+    def predecessor(self, parameters: bytes, name: WireName) -> WireName | None:
+        return self.bulk.predecessor(parameters, name)
+
+
+class _RRsetView(Mapping[WireName, RRsetsByType]):
+    __slots__ = ("_bulk",)
+
+    def __init__(self, bulk: BulkZone) -> None:
+        self._bulk = bulk
+
+    def __getitem__(self, name: WireName) -> RRsetsByType:
+        if rrsets := self._bulk.rrsets(name):
+            return {type_: RRset(name, type_, ttl_s, rdatas) for type_, ttl_s, rdatas in rrsets}
+        raise KeyError(name)
+
+    def __iter__(self) -> Iterator[WireName]:
+        return _owners(self._bulk, None)
+
+    def __len__(self) -> int:
+        return self._bulk.owner_count()
+
+
+def _owners(bulk: BulkZone, type_: int | None) -> Iterator[WireName]:
+    page = 0
+    while (names := bulk.owners(type_, page)) is not None:
+        yield from names
+        page += 1
