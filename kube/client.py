@@ -203,6 +203,10 @@ class Client:
             await self._transport.close()
             self._transport = None
 
+    @property
+    def url(self) -> str:
+        return self._require_transport().base_url
+
     async def get_raw(self, path: str, *, accept: str | None = None) -> dict[str, Any]:
         """GET a non-resource path such as `/version`. Raises ResourceNotServed on 404."""
         return await self._send("GET", path, {}, accept=accept)

@@ -82,7 +82,7 @@ class Transport:
     ) -> None:
         self._config = config
         self._report_warning = warn or _log_warning
-        self._base_url = config.url.rstrip("/")
+        self.base_url = config.url.rstrip("/")
         self._refresh_task: asyncio.Task[bool] | None = None
         self._warned: set[str] = set()
         tls = config.ssl_context or (client_context() if config.url.startswith("https:") else True)
@@ -141,7 +141,7 @@ class Transport:
         media_type: str | None,
         accept: str | None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        url = URL(f"{self._base_url}{path}?{urlencode(query)}" if query else self._base_url + path, encoded=True)
+        url = URL(f"{self.base_url}{path}?{urlencode(query)}" if query else self.base_url + path, encoded=True)
         headers = {"Content-Type": media_type} if media_type else {}
         if accept:
             headers["Accept"] = accept
@@ -151,7 +151,7 @@ class Transport:
                 await self._check_response(response)
                 yield response
         except (aiohttp.ClientError, OSError) as error:  # OSError includes TimeoutError
-            raise errors.from_transport(error, f"{method} {self._base_url}{path}") from error
+            raise errors.from_transport(error, f"{method} {self.base_url}{path}") from error
 
     async def _send(
         self, method: str, url: URL, headers: dict[str, str], body: bytes | None, timeout: aiohttp.ClientTimeout

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack
+from ipaddress import ip_address
 from typing import Final
 
 import structlog
@@ -123,9 +124,17 @@ class NameServer:
             raise
         self._started = True
         config = self._config
-        if config.client is not None and config.advertise is not None:
+        if config.client is not None and config.register:
+            # Prefer an address that other machines can reach, and IPv4.
+            address = min(self.addresses, key=lambda each: (ip_address(each.host).is_loopback, ":" in each.host))
             await self._registration.enter_async_context(
-                registered(config.client, config.name, config.advertise, self.ports[0])
+                registered(
+                    config.client,
+                    config.name,
+                    config.advertise or address.host,
+                    address.port,
+                    any_api=bool(config.advertise),
+                )
             )
         log.info(
             "Name server started.",

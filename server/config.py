@@ -92,7 +92,8 @@ class ServerConfig:
         listen: Addresses for UDP and TCP. Each gets `udp_sockets` UDP sockets.
         name: Name of this server's entry in HostedZone status.
         client: Open API client for watching HostedZone objects in `namespace` (None for all namespaces).
-        advertise: IP address to register in an EndpointSlice.
+        register: Whether to register in an EndpointSlice of `dns-api up`.
+        advertise: IP address to register instead of a listen address.
         cache_dir: Directory for the last valid snapshots.
         http: Addresses for the health and metrics endpoints.
         nsid: Value of the NSID option (RFC 5001).
@@ -106,6 +107,7 @@ class ServerConfig:
     name: str = "dns-api"
     client: Client | None = None
     namespace: str | None = None
+    register: bool = False
     advertise: str | None = None
     zone_files: tuple[ZoneFile, ...] = ()
     zone_dirs: tuple[Path, ...] = ()

@@ -4,20 +4,26 @@ from __future__ import annotations
 
 import asyncio
 import re
+import socket
+import time
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from ipaddress import ip_address
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 import structlog
 
 from kube.client import Client
-from kube.errors import KubeError
-from kube.objects import ResourceRef
+from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
+from kube.objects import ObjectMeta, ResourceRef
 
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 NAMESPACE: Final = "dns-api-system"
 SERVICE: Final = "dns-api-server"
 REFRESH_S: Final = 10.0
+EXPIRY_PERIODS: Final = 6
+RENEWED_AT: Final = "dns.appthrust.io/renewed-at"
 DEREGISTER_TIMEOUT_S: Final = 2.0
 
 log = structlog.get_logger(__name__)
@@ -40,23 +46,29 @@ def build_endpoint_slice(name: str, server: str, address: str, port: int) -> dic
 
 
 @asynccontextmanager
-async def registered(client: Client, server: str, address: str, port: int) -> AsyncIterator[None]:
+async def registered(
+    client: Client, server: str, address: str, port: int, *, any_api: bool = False
+) -> AsyncIterator[None]:
     """Keep the server registered until the context exits. API errors never stop it from answering.
 
-    A registration does not expire, because a server that cannot reach the API may still serve old data.
+    Unless `any_api` is set, it registers only with `dns-api up`. In a cluster, Kubernetes maintains the EndpointSlices.
     """
     name = re.sub(r"[^a-z0-9]+", "-", f"{SERVICE}-{server}".lower())
-    manifest = build_endpoint_slice(name, server, address, port)
-
-    writing = asyncio.Lock()
+    writing, active = asyncio.Lock(), asyncio.Event()
 
     async def refresh() -> None:
+        if not any_api and not await _is_embedded_api(client):
+            return
+        active.set()
         while True:
             try:
+                host = await asyncio.to_thread(reachable_address, address, client.url)
+                manifest = build_endpoint_slice(name, server, host, port)
+                manifest["metadata"]["annotations"] = {RENEWED_AT: str(int(time.time()))}
                 async with writing:
                     await client.apply(ENDPOINT_SLICES, manifest, manager=SERVICE, force=True)
-            except KubeError as error:
-                log.warning("Cannot register the server; retrying.", endpoint_slice=name, error=error.message)
+            except (KubeError, OSError) as error:
+                log.warning("Cannot register the server; retrying.", endpoint_slice=name, error=str(error))
             await asyncio.sleep(REFRESH_S)
 
     task = asyncio.create_task(refresh())
@@ -66,7 +78,8 @@ async def registered(client: Client, server: str, address: str, port: int) -> As
         try:
             # An apply that is still in flight could recreate the object after the deletion.
             async with asyncio.timeout(DEREGISTER_TIMEOUT_S), writing:
-                await client.delete(ENDPOINT_SLICES, name=name, namespace=NAMESPACE)
+                if active.is_set():
+                    await client.delete(ENDPOINT_SLICES, name=name, namespace=NAMESPACE)
         except (KubeError, TimeoutError) as error:
             log.warning(
                 "Cannot deregister the server; delete its EndpointSlice.", endpoint_slice=name, error=str(error)
@@ -74,3 +87,41 @@ async def registered(client: Client, server: str, address: str, port: int) -> As
         finally:
             task.cancel()
             await asyncio.wait([task])
+
+
+async def _is_embedded_api(client: Client) -> bool:
+    while True:
+        try:
+            return str((await client.get_raw("/version")).get("gitVersion")).endswith("+dns-api")
+        except (Forbidden, NotFound, ResourceNotServed):
+            return False
+        except KubeError:  # The HostedZone watch reports the outage.
+            await asyncio.sleep(REFRESH_S)
+
+
+def reachable_address(listen: str, api_url: str) -> str:
+    """Return `listen`, or for a wildcard the local address that routes to the API server. Raises OSError."""
+    if not ip_address(listen).is_unspecified:
+        return listen
+    host = urlsplit(api_url).hostname
+    with socket.socket(socket.AF_INET6 if ":" in listen else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.connect((host, 1))  # Sends no packet.
+        except OSError as error:
+            raise OSError(f"{listen} has no route to {host}; set --advertise") from error
+        return str(probe.getsockname()[0])
+
+
+async def expire_registrations(client: Client, period_s: float = REFRESH_S) -> None:
+    """Delete registrations that stay unchanged for EXPIRY_PERIODS, so that the servers' clocks do not matter."""
+    ages: dict[tuple[str, str], int] = {}
+    while True:
+        await asyncio.sleep(period_s)
+        with suppress(KubeError):  # Retried in the next period.
+            slices = map(ObjectMeta.parse, (await client.list(ENDPOINT_SLICES, namespace=NAMESPACE)).items)
+            versions = [(each.name, each.resource_version) for each in slices if RENEWED_AT in each.annotations]
+            ages = {each: ages.get(each, -1) + 1 for each in versions}
+            for (name, version), age in ages.items():
+                if age >= EXPIRY_PERIODS:
+                    await client.delete(ENDPOINT_SLICES, name=name, namespace=NAMESPACE, resource_version=version)
+                    log.warning("Name server registration expired; status now ignores the server.", endpoint_slice=name)

@@ -373,11 +373,15 @@ def server_command(
         Path | None, typer.Option(help="Kubeconfig of the cluster whose HostedZones to serve.")
     ] = None,
     name: Annotated[str | None, typer.Option(help="Server name in HostedZone status. Default: the host name.")] = None,
+    registration: Annotated[
+        bool,
+        typer.Option(
+            "--register/--no-register", help="Register with `dns-api up`, so that Programmed waits for this server."
+        ),
+    ] = True,
     advertise: Annotated[
         str | None,
-        typer.Option(
-            metavar="IP", help="Register with `dns-api up` at this address, so that Programmed waits for this server."
-        ),
+        typer.Option(metavar="IP", help="Address to register. Default: a listen address."),
     ] = None,
     cache_dir: Annotated[Path | None, typer.Option(help="Directory for caching the last valid zone snapshots.")] = None,
     ready_fd: Annotated[
@@ -394,10 +398,10 @@ def server_command(
     configure_logging(log_format=log_format, level=log_level)
     config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
     if kubeconfig is not None or not (config.zone_files or config.zone_dirs or config.transfer.secondaries):
-        config = replace(config, client=_connect(kubeconfig))
+        config = replace(config, client=_connect(kubeconfig), register=registration)
     if advertise is not None:
-        if config.client is None:
-            raise typer.BadParameter("requires --kubeconfig", param_hint="--advertise")
+        if not config.register:
+            raise typer.BadParameter("requires --kubeconfig and --register", param_hint="--advertise")
         try:
             config = replace(config, advertise=str(ip_address(advertise)))
         except ValueError:

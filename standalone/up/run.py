@@ -21,6 +21,7 @@ from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
 from server.process import reload_on_request
+from server.registration import expire_registrations
 from standalone.apiserver.server import ApiServer
 from standalone.store.data_dir import restrict_to_owner
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
@@ -152,6 +153,7 @@ async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpCo
     stack.push_async_callback(name_server.stop)
     address = name_server.addresses[0]
     await publish_server_endpoint(client, address.host, address.port)
+    await stack.enter_async_context(_run_in_background(expire_registrations(client)))
     return name_server
 
 

@@ -43,7 +43,7 @@ CLAIMS = [
 def replica(own_product: Product, tmp_path: Path) -> Iterator[ServerProcess]:
     """Run a second name server in its own process."""
     options = ["--kubeconfig", str(own_product.kubeconfig), "--name", NAME, "--cache-dir", str(tmp_path / "cache")]
-    with run_server(tmp_path, *options) as server:
+    with run_server(tmp_path, *options, "--no-register") as server:
         yield server
         assert "Traceback" not in server.log.read_text()
 

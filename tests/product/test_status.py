@@ -10,12 +10,13 @@ import pytest
 from cli.verify import list_ready_servers
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
-from server.registration import NAMESPACE, registered
+from server.registration import NAMESPACE, expire_registrations, reachable_address
 from tests.product.claim import ZONE, claim
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, is_programmed
 from tests.product.product import Product
 from tests.product.server_process import run_server
+from tools.control_plane import binary_dir
 
 
 async def test_record_set_is_not_healthy_until_programmed(harness: Harness) -> None:
@@ -45,8 +46,10 @@ async def test_records_below_a_delegation_are_reported_as_hidden(harness: Harnes
 
 
 @pytest.mark.slow
-async def test_programmed_waits_for_an_advertised_server(own_product: Product, tmp_path: Path) -> None:
-    options = ["--kubeconfig", str(own_product.kubeconfig), "--name", "second", "--advertise", "127.0.0.1"]
+async def test_programmed_waits_for_an_attached_server_until_it_expires(own_product: Product, tmp_path: Path) -> None:
+    options = ["--kubeconfig", str(own_product.kubeconfig), "--name", "second"]
+    if binary_dir() is not None:
+        options += ["--advertise", "127.0.0.1"]
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
         with run_server(tmp_path, *options):
@@ -57,6 +60,13 @@ async def test_programmed_waits_for_an_advertised_server(own_product: Product, t
         www = claim("www", "A", "192.0.2.1")
         await harness.apply(www.manifest())
         await harness.until_exists(ZONES, ZONE, lambda obj: "name server second." in str(obj["status"]))
-        async with registered(client, "second", "127.0.0.1", 53):
-            assert not is_programmed(await harness.until_exists(RECORD_SETS, www.name, bool))
-        await harness.until_programmed(RECORD_SETS, www.name)
+        assert not is_programmed(await harness.until_exists(RECORD_SETS, www.name, bool))
+        async with asyncio.TaskGroup() as tasks:
+            expiry = tasks.create_task(expire_registrations(client, 0.05))
+            await harness.until_programmed(RECORD_SETS, www.name)
+            expiry.cancel()
+
+
+def test_wildcard_listener_registers_the_address_that_reaches_the_api() -> None:
+    assert reachable_address("0.0.0.0", "https://127.0.0.1:6443") == "127.0.0.1"
+    assert reachable_address("192.0.2.1", "https://127.0.0.1:6443") == "192.0.2.1"
