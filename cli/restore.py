@@ -27,7 +27,16 @@ from cli.backup import (
     read_objects,
 )
 from controllers.api.endpoint import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
-from controllers.api.group import GROUP, HOSTED_ZONES, LEASES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import (
+    CORE_FINALIZER,
+    GROUP,
+    HOSTED_ZONES,
+    LEASES,
+    RECORD_SETS,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+    ZONES,
+)
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
@@ -127,6 +136,8 @@ async def _preflight(client: Client, backup: Objects, prune: bool, sources: bool
                     problems.append(
                         f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
                     )
+            elif _can_revive(ref, current, saved):
+                continue
             elif _is_terminating(current) and not _is_terminating(saved):
                 problems.append(
                     f"{ref.kind} {key} is terminating; wait until it is deleted, or fix what blocks its deletion"
@@ -208,7 +219,10 @@ async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str
     except NotFound:
         obj, written = await client.create(ref, desired), True
     else:
-        if written := ref in REPLACED:
+        if _can_revive(ref, obj, saved):
+            await client.update(ref, obj | {"metadata": obj["metadata"] | {"finalizers": []}})
+            obj, written = await client.create(ref, desired), True
+        elif written := ref in REPLACED:
             reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
             obj = await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]})
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
@@ -281,7 +295,7 @@ def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iter
     states: dict[tuple[ObjectKey, str, str], Object] = {}
     for unit in (*backup[ZONE_UNITS].values(), *live[ZONE_UNITS].values()):
         results = {_owner_of(result): result for result in unit.get("status", {}).get("recordSets", ())}
-        for item in unit["spec"].get("recordSets", ()):
+        for item in sorted(unit["spec"].get("recordSets", ()), key=lambda item: bool(item.get("deletionRequested"))):
             if (result := results.get(_owner_of(item))) and result.get("provider"):
                 states[_zone_of(unit), item["name"], item["type"]] = _without(result, "conditions")
     for key, unit in (live[ZONE_UNITS] | backup[ZONE_UNITS]).items():
@@ -317,6 +331,17 @@ def _zone_of(unit: Object) -> ObjectKey:
 
 def _owner_of(item: Object) -> ObjectKey:
     return ObjectKey(item["recordSetNamespace"], item["recordSetName"])
+
+
+def _can_revive(ref: ResourceRef, current: Object, saved: Object) -> bool:
+    """Return whether a terminating RecordSet can be recreated at once. Its records stay, because its item does."""
+    return (
+        ref == RECORD_SETS
+        and _is_terminating(current)
+        and not _is_terminating(saved)
+        and current["metadata"].get("finalizers") == [CORE_FINALIZER]
+        and all(current["spec"][field] == saved["spec"][field] for field in ("zoneRef", "name", "type"))
+    )
 
 
 def _is_terminating(obj: Object) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator, Mapping, Sequence, Set
 from contextlib import aclosing
 from dataclasses import dataclass
 from itertools import groupby
+from operator import attrgetter
 from typing import Annotated, Any, Final
 
 import typer
@@ -42,6 +43,7 @@ MAX_CONCURRENT_APPLIES: Final = 16
 MAX_THROTTLED_ATTEMPTS: Final = 6
 ESTABLISHED_ATTEMPTS: Final = 50
 ESTABLISHED_POLL_S: Final = 0.1
+TIMESTAMP_RESOLUTION_S: Final = 1.0
 _CRD_KIND: Final = "CustomResourceDefinition"
 _COMPARED_METADATA: Final = frozenset({"finalizers", "ownerReferences"})
 
@@ -89,7 +91,11 @@ async def apply_documents(
     Raises KubeError if the server is unreachable or authentication fails.
     """
     applier = _Applier(client, settings)
-    for _, stage in groupby(sorted(documents, key=lambda each: each.stage), key=lambda each: each.stage):
+    order = attrgetter("stage", "was_rejected")
+    for (_, was_rejected), stage in groupby(sorted(documents, key=order), key=order):
+        if was_rejected and not settings.dry_run:
+            # The oldest object wins a conflict, so the previous winners must have earlier creation timestamps.
+            await asyncio.sleep(TIMESTAMP_RESOLUTION_S)
         semaphore = asyncio.Semaphore(MAX_CONCURRENT_APPLIES)
 
         async def apply_one(

@@ -61,6 +61,15 @@ class Document:
         return f"{self.kind} {self.content['metadata']['name']}"
 
     @property
+    def was_rejected(self) -> bool:
+        """Whether this is an export of an object with Accepted=False, such as the loser of a conflict."""
+        match self.content:
+            case {"status": {"conditions": [*conditions]}}:
+                found = (each for each in conditions if isinstance(each, dict))
+                return any((each.get("type"), each.get("status")) == ("Accepted", "False") for each in found)
+        return False
+
+    @property
     def stage(self) -> int:
         """The position in the apply order. Dependencies have lower stages."""
         if self.kind in APPLY_FIRST:

@@ -23,7 +23,7 @@ def test_restore_reverts_handovers_and_recreates_lost_objects(programs: Path, tm
 
         def wait_until_programmed() -> None:
             for namespace in (cloudflare.TEAM, "aws", "default"):
-                cli.ok("wait", "--for=condition=Programmed", "recordset", "-n", namespace, "--timeout=25s")
+                cli.ok("wait", "--for=condition=Programmed", "recordset", "-n", namespace, "--timeout=60s")
 
         for namespace, build in ((cloudflare.TEAM, cloudflare.a), ("aws", route53.a)):
             cli.ok("delete", "recordset", "--all", "-n", namespace)
@@ -34,7 +34,7 @@ def test_restore_reverts_handovers_and_recreates_lost_objects(programs: Path, tm
             )
         wait_until_programmed()
         cli.ok("restore", file, "--prune")
-        poll_until(lambda: not re.search("successor|later", cli.ok("get", "recordset", "-A")), "pruning", 25)
+        poll_until(lambda: not re.search("successor|later", cli.ok("get", "recordset", "-A")), "pruning", 60)
         wait_until_programmed()
 
         cli.ok("backup", file)

@@ -105,6 +105,9 @@ async def test_restore_command_reverts_changes(scenario: Scenario, tmp_path: Pat
     assert (await run_cli(scenario.product, "backup", file)).code == 0
     assert file.stat().st_mode & 0o777 == 0o600
     await scenario.change()
+    await scenario.harness.apply(claim("mail", "CNAME", f"missing.{scenario.harness.domain}").manifest())
+    await scenario.harness.delete(RECORD_SETS, MAIL.name)
+    await scenario.harness.until_exists(RECORD_SETS, MAIL.name, lambda obj: "mail-cname blocks" in str(obj["status"]))
     refused = await run_cli(scenario.product, "restore", file)
     assert refused.code == 1
     assert f"{LATER.name} is not in the backup" in refused.stderr
@@ -179,6 +182,23 @@ async def test_database_restore_reaches_the_secondary(scenario: Scenario, tmp_pa
     assert harness.serial() > spec["serial"]
     async with connect(product.kubeconfig) as client:
         await replace(harness, client=client).publish(LATER)
+
+
+async def test_applying_an_export_keeps_the_owner_of_a_contested_name(
+    product: Product, harness: Harness, tmp_path: Path
+) -> None:
+    await harness.set_up(WWW)
+    await harness.apply(LOSER)
+    await harness.until_condition(RECORD_SETS, "a-loser", "Accepted", "False", "RecordSetConflict")
+    file = tmp_path / "export.yaml"
+    file.write_text((await run_cli(product, "get", "recordsets", "-n", harness.namespace, "-o", "yaml")).stdout)
+    for name in ("a-loser", WWW.name):
+        await harness.delete(RECORD_SETS, name)
+        await harness.until_deleted(RECORD_SETS, name)
+    result = await run_cli(product, "apply", "-f", file)
+    assert result.code == 0, result.stderr
+    await harness.until_programmed(RECORD_SETS, WWW.name)
+    harness.assert_answered([WWW])
 
 
 def test_missing_database_with_snapshots_is_refused(tmp_path: Path) -> None:
