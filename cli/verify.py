@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Annotated, Any, Final
 
 import dns.rdatatype
@@ -41,7 +42,7 @@ from kube.errors import Forbidden, NotFound
 from kube.text import pluralize
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn
-from zonemodel.records import RecordBodies
+from zonemodel.records import RecordBodies, RecordType
 
 SERVER_SERVICE: Final = "dns-api-server"
 SERVER_SELECTOR: Final = f"{SERVICE_LABEL}={SERVER_SERVICE}"
@@ -66,6 +67,7 @@ RESULTS: Final = {
     "ProviderUnavailable": "no answer",
 }
 MAX_CELL_CHARS: Final = 60
+_QUOTED_OR_FINAL_DOT: Final = re.compile(r'("(?:[^"\\]|\\.)*"|\\.)|(?<=\S)\.(?!\S)')
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,8 +171,18 @@ def compare(
         for server, received in probe_round.answers_for(question):
             answer = each.comparable(received)
             yield ComparisonRow(
-                server, each, compare_records(each, [(server, answer)], require_all=True).programmed, answer
+                server,
+                replace(each, values=strip_final_dots(each.type, each.values)),
+                compare_records(each, [(server, answer)], require_all=True).programmed,
+                replace(answer, values=strip_final_dots(each.type, answer.values)),
             )
+
+
+def strip_final_dots(record_type: RecordType, values: frozenset[str]) -> frozenset[str]:
+    """Write the names in record data without a trailing dot, as RecordSets do."""
+    if record_type is RecordType.TXT:
+        return values
+    return frozenset(_QUOTED_OR_FINAL_DOT.sub(r"\1", value) for value in values)
 
 
 def _truncate(text: str) -> str:

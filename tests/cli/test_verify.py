@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 
 from cli.main import COMMANDS
+from cli.verify import strip_final_dots
 from controllers.providers.route53.contract import provider_manifest
 from tests.cli.command import Cli
 from tests.cli.conftest import Up
 from tests.cli.manifest import manifest, record_set, to_yaml
 from tests.controllers.probe.reference_servers import blackhole_server
+from zonemodel.records import RecordType
 
 
 def address(up: Up) -> str:
@@ -143,3 +145,9 @@ def test_route53_alias_is_skipped_with_a_warning(cli: Cli, up: Up, domain: str) 
 
 def test_verify_and_withdrawal_commands_are_registered() -> None:
     assert {"verify", "withdrawal"} <= COMMANDS.keys()
+
+
+def test_names_are_printed_without_a_trailing_dot() -> None:
+    values = frozenset({'1 svc.example. key9="a. b"', "1 ."})
+    assert strip_final_dots(RecordType.HTTPS, values) == {'1 svc.example key9="a. b"', "1 ."}
+    assert strip_final_dots(RecordType.TXT, values) == values
