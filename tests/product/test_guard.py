@@ -9,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Iterable
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -302,3 +303,26 @@ async def test_guard_has_defaults(harness: Harness) -> None:
     manifest = zone_class()
     found = await harness.apply({**manifest, "spec": {**manifest["spec"], "changeGuard": {}}})
     assert found["spec"]["changeGuard"] == GUARD
+
+
+@pytest.mark.slow
+async def test_pruning_is_subject_to_the_guard(tmp_path: Path) -> None:
+    folder = tmp_path / "manifests"
+    folder.mkdir()
+    (folder / "zone.json").write_text(
+        json.dumps({"kind": "List", "items": [guarded(maxPercent=30, minRecords=1), zone("prune.test")]})
+    )
+    (folder / "host.json").write_text(json.dumps(HOSTS[0].manifest()))
+    product = Product(tmp_path, options=("-f", str(folder), "--prune"))
+    try:
+        product.start()
+        async with connect(product.kubeconfig) as client:
+            harness = Harness(client, product.dns, "default", "prune.test")
+            await harness.until_programmed(RECORD_SETS, HOSTS[0].name)
+            (folder / "host.json").unlink()
+            confirmation = await until_blocked(harness, "1 of 1")
+            harness.assert_answered(HOSTS[:1])
+            await annotate(harness, confirmation)
+            await harness.until_deleted(RECORD_SETS, HOSTS[0].name)
+    finally:
+        product.stop()

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from datetime import datetime
+from ipaddress import ip_address
 from typing import Annotated, Final, NamedTuple
 
 from pydantic import Field
@@ -12,7 +14,8 @@ from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordType
 
 ANY_ADDRESS: Final = "*"
-RESOLVING_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.DNAME})
+BINDING_TYPES: Final = (RecordType.HTTPS, RecordType.SVCB)
+RESOLVING_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.DNAME, *BINDING_TYPES})
 MAX_ADDRESSES: Final = 64
 ROLLOUT_MARGIN_S: Final = 300
 """How long a name server is assumed to keep serving a record after it was replaced."""
@@ -27,6 +30,13 @@ UnknownTTL = Annotated[
         description="TTL in seconds that a RecordWithdrawal assumes for records that dns-api did not see. Defaults to 3600.",
     ),
 ]
+
+
+def address_hints(record: str) -> list[str]:
+    """Return the ipv4hint and ipv6hint addresses in the canonical text of an SVCB or HTTPS record."""
+    params = re.findall(r' ([\w-]+)="((?:[^"\\]|\\.)*)"', record)
+    hints = (each for key, value in params if key in ("ipv4hint", "ipv6hint") for each in value.split(","))
+    return [str(ip_address(each)) for each in hints if each]
 
 
 class Expiry(NamedTuple):

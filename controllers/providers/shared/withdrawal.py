@@ -39,6 +39,7 @@ from controllers.probe.answer import (
 )
 from controllers.probe.prober import MAX_CNAME_HOPS
 from controllers.probe.round import ProbeRound
+from controllers.providers.shared.ttl_history import address_hints
 from kube.timestamp import format_micro_time, format_time
 from zonemodel.model import Model
 from zonemodel.name import Fqdn
@@ -375,9 +376,16 @@ def probe_key_for(item: UnitWithdrawal) -> ProbeRecord:
     return ProbeRecord(item.name, RecordType(item.type.value).code, proof=True)
 
 
+def hint_probe_for(item: UnitWithdrawal) -> ProbeRecord:
+    """Return the query for address hints. A provider that knows the zone's content does not need it."""
+    return ProbeRecord(item.name, RecordType.HTTPS.code, proof=True)
+
+
 def build_observation(item: UnitWithdrawal, probe_round: ProbeRound) -> WithdrawalObservation | None:
     """Extract a withdrawal's observation, or return None if the probe round did not cover its name."""
     questions = build_questions(probe_key_for(item), Fqdn(probe_round.zone), probe_round.label)
+    hints = build_questions(hint_probe_for(item), Fqdn(probe_round.zone), probe_round.label)
+    questions += [each for each in hints if each in probe_round.questions]
     servers = []
     for server, address in _routable_addresses(probe_round):
         answers = probe_round.answers.get(address, {})
@@ -449,7 +457,10 @@ def _resolve_cname_chain(question: Question, probe_round: ProbeRound, address: A
 def _observe_server(server: str, address: str, chains: list[list[Answer]], apex: Answer | None) -> ServerObservation:
     answers = [answer for chain in chains for answer in chain]
     serves_address = any(
-        address in chain[-1].values and chain[-1].outcome is not AnswerKind.REFERRAL for chain in chains
+        address in (value, *address_hints(value))
+        for chain in chains
+        if chain[-1].outcome is not AnswerKind.REFERRAL
+        for value in chain[-1].values
     )
     failed = next((answer for answer in answers if not _is_conclusive(answer)), None)
     if failed is None and apex is not None and apex.outcome is not AnswerKind.DATA:

@@ -46,6 +46,7 @@ from controllers.providers.shared.withdrawal import (
     WithdrawalObservation,
     build_observation,
     build_withdrawal_statuses,
+    hint_probe_for,
     probe_key_for,
 )
 from controllers.runtime.controller import Channel, Controller, Requeue, Watches
@@ -266,7 +267,9 @@ def is_valid_evidence(probed: ProbeResult, plan: ProbePlan) -> bool:
 
 def build_probe_plan(view: ZoneUnitView, main: ZoneUnit, settings: ProbeSettings) -> ProbePlan:
     record_keys = [ProbeRecord(item.name, item.type.code) for part in view.parts for item in part.spec.record_sets]
-    record_keys += [probe_key_for(item) for item in main.spec.withdrawals if item.allowed]
+    record_keys += [
+        build(item) for item in main.spec.withdrawals if item.allowed for build in (probe_key_for, hint_probe_for)
+    ]
     claims: list[tuple[object, ...]] = [
         (item.key, item.observed_generation, item.deletion_requested)
         for part in view.parts

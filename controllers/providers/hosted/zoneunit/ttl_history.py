@@ -12,8 +12,16 @@ from pydantic import ValidationError
 from controllers.api.group import GROUP
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, SnapshotLayout
 from controllers.providers.hosted.zoneunit.view import ManifestObject
-from controllers.providers.shared.ttl_history import ANY_ADDRESS, RESOLVING_TYPES, TtlHistory
+from controllers.providers.shared.ttl_history import (
+    ANY_ADDRESS,
+    BINDING_TYPES,
+    RESOLVING_TYPES,
+    TtlHistory,
+    address_hints,
+)
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec
+from zonemodel.records import encode_bodies
+from zonemodel.records.rdata import load_rdata
 
 TTL_HISTORY: Final = f"{GROUP}/ttl-history"
 
@@ -60,6 +68,16 @@ def _replaced(
                 yield from ((ANY_ADDRESS, spec.soa.ttl) for _ in server.addresses)
 
 
+def binding_hints(record: HostedRecordSet) -> Iterator[tuple[str, str]]:
+    """Yield the target name and address of each hint in an SVCB or HTTPS record set."""
+    for wire in encode_bodies(record):
+        binding = load_rdata(record.type.code, wire)
+        target = binding.target.to_text(omit_final_dot=True).lower()
+        yield from ((target, address) for address in address_hints(binding.to_text()))
+
+
 def record_addresses(record: HostedRecordSet) -> frozenset[str]:
+    if record.type in BINDING_TYPES:
+        return frozenset(address for _, address in binding_hints(record))
     texts = record.a.addresses if record.a is not None else record.aaaa.addresses if record.aaaa is not None else ()
     return frozenset(str(ip_address(text)) for text in texts)

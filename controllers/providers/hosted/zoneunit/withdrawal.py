@@ -6,6 +6,7 @@ confirm a withdrawal.
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -18,8 +19,9 @@ from controllers.probe.prober import ProbePlan, ProbeResult, ProbeScheduler
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntries, SnapshotHistory
 from controllers.providers.hosted.zoneunit.status import RolloutStatus
-from controllers.providers.hosted.zoneunit.ttl_history import read_ttl_history, record_addresses
+from controllers.providers.hosted.zoneunit.ttl_history import binding_hints, read_ttl_history, record_addresses
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject
+from controllers.providers.shared.ttl_history import BINDING_TYPES
 from controllers.providers.shared.withdrawal import (
     ServerObservation,
     WithdrawalObservation,
@@ -29,7 +31,7 @@ from controllers.providers.shared.withdrawal import (
 )
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import HostedRecordSet, NameServer
-from zonemodel.name import Fqdn, NameTree, OwnerName, relative_to
+from zonemodel.name import APEX, Fqdn, NameTree, OwnerName, relative_to
 from zonemodel.records import RecordType
 
 MAX_CNAME_CHAIN: Final = 16
@@ -44,6 +46,8 @@ class PublishedZone:
     entries: SnapshotEntries
     hosts: Mapping[OwnerName, frozenset[str]]
     tree: NameTree
+    hint_ttls_s: Mapping[tuple[str | None, str], int]
+    """TTLs by name and address. A hint applies to its target, and to its owner with or without a service prefix."""
 
     @classmethod
     def build(cls, domain: Fqdn, entries: SnapshotEntries, servers: tuple[NameServer, ...]) -> PublishedZone:
@@ -53,7 +57,13 @@ class PublishedZone:
             if server.addresses and (owner := relative_to(Fqdn(server.name), domain)) is not None
         }
         owners = [*hosts, *(key.name for key in entries)]
-        return cls(domain, entries, hosts, NameTree.from_owners(owners))
+        hints: dict[tuple[str | None, str], int] = {}
+        for record in (entry.record for key, entry in entries.items() if key.type in BINDING_TYPES):
+            host = re.sub(r"^(_[^.]*\.?)+", "", record.name) or APEX
+            for target, address in binding_hints(record):
+                for name in (record.name, host, relative_to(Fqdn(target), domain)):
+                    hints[name, address] = max(record.ttl, hints.get((name, address), 0))
+        return cls(domain, entries, hosts, NameTree.from_owners(owners), hints)
 
     def address_ttl(self, name: str, record_type: RecordType, address: str) -> int | None:
         """Return the largest TTL on the in-zone CNAME chain from `name` to `address`, or None if there is no match.
@@ -68,6 +78,8 @@ class PublishedZone:
         ttl_s = 0
         for _ in range(MAX_CNAME_CHAIN):
             source = self.tree.matching_owner(name)
+            if hinted := self.hint_ttls_s.keys() & {(name, address), (source or name, address)}:
+                return max(ttl_s, *(self.hint_ttls_s[each] for each in hinted))
             if source is None:
                 return None
             record = self._get_record(source, record_type)

@@ -79,3 +79,15 @@ def test_apex_wildcard_matches_only_nonexistent_names() -> None:
     assert found.address_ttl("any.name", RecordType.A, ADDRESS) == 30
     assert found.address_ttl("b", RecordType.A, ADDRESS) is None
     assert found.address_ttl("c.b", RecordType.A, ADDRESS) is None
+
+
+@pytest.mark.parametrize("kind", ["HTTPS", "SVCB"])
+@pytest.mark.parametrize(
+    ("owner", "target"), [("www", "."), ("*", "."), ("_8443._https.www", "."), ("@", "www.example.com")]
+)
+def test_address_hints_count_as_published(kind: str, owner: str, target: str) -> None:
+    params = f"alpn=h2 ipv4hint=192.0.2.22,{ADDRESS} ipv6hint=2001:db8:0::1"
+    hinted = zone(record(owner, kind, 900, records=[{"priority": 1, "target": target, "params": params}]))
+    assert hinted.address_ttl("www", RecordType.A, ADDRESS) == 900
+    assert hinted.address_ttl("www", RecordType.AAAA, "2001:db8::1") == 900
+    assert hinted.address_ttl("www", RecordType.A, "192.0.2.2") is None

@@ -17,6 +17,7 @@ from controllers.providers.shared.withdrawal import (
     ServerObservation,
     WithdrawalObservation,
     build_observation,
+    hint_probe_for,
     probe_key_for,
 )
 from tests.controllers.probe.fake_network import RESOLVER, FakeNetwork, build_network
@@ -172,3 +173,12 @@ def test_observation_reports_lowest_serial() -> None:
     assert observation is not None
     assert observation.serial == 7
     assert not observation.unanswered
+
+
+@pytest.mark.parametrize("hint", [ADDRESS, "192.0.2.77"])
+async def test_address_hint_counts_as_served(hint: str) -> None:
+    network = build_network("", {ONE: f"@ NS ns1.example.\nwww 900 HTTPS 1 . ipv4hint={hint}\n"})
+    (result,) = (
+        await observe(network, name_servers=AT_ONE, records=(probe_key_for(ITEM), hint_probe_for(ITEM)))
+    ).servers
+    assert (result.answered, result.serves_address) == (True, hint == ADDRESS)
