@@ -417,11 +417,14 @@ class _ZoneComposer:
         if not waiting or not _is_atomic(self.inputs):
             return {}
         replaced = {key for each in find_replacements(self.items.values()) for key in each.old}
+        live = {(item.name, item.type) for item in self.items.values() if not item.deletion_requested}
+        other_family = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
         held, cutoff = {}, self.inputs.handover_cutoff
         for key, result in _awaiting_successor(self.migrated, self.items, self.claims, waiting).items():
             claim = self.claims[key]
             is_recent = cutoff is not None and (claim.meta.deletion_timestamp or "") > cutoff
-            if key not in replaced and (is_recent or _is_generated(claim)):
+            is_dual_stack = (claim.spec.name, other_family.get(claim.spec.type)) in live
+            if key not in replaced and ((is_recent and is_dual_stack) or _is_generated(claim)):
                 self.items[key] = self.migrated.items[key]
                 self.results[key] = held[key] = result
         return held

@@ -143,6 +143,8 @@ class Driver:
 
     async def converge(self) -> None:
         """Start all components and wait until the observed state is stable and matches the model."""
+        while (successor := self.model.find_blocking_successor()) is not None:
+            await self.delete_claim(successor)
         self.model.unattended = not self._attended
         await self.instance.start_server()
         await self.instance.start_manager()

@@ -118,6 +118,12 @@ class Model:
         """Return whether the core controller should accept the Zone."""
         return zone in self.zones and not self.zones[zone] and self.zone_condition(zone) == GOOD
 
+    def find_blocking_successor(self) -> Key | None:
+        """Return a RecordSet that may delay a deletion for as long as its Zone is not accepted."""
+        paused = [key for key, state in self.claims.items() if state.deleting and not self.is_open(key.zone)]
+        waiting = (key for key, state in self.claims.items() if not state.deleting and key not in self.owned)
+        return next((key for key in waiting if any(map(key.conflicts_with, paused))), None)
+
     def zone_condition(self, zone: str) -> Status:
         if self.zone_class is None:
             return "Unknown", "ZoneClassNotResolved"
