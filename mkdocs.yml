@@ -51,6 +51,7 @@ nav:
     - guides/withdrawals.md
     - guides/import.md
     - guides/migrate-from-external-dns.md
+    - guides/migrate-from-go-dns-api.md
   - Operate:
     - guides/gitops.md
     - guides/monitoring.md

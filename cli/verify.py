@@ -12,6 +12,7 @@ import orjson
 import typer
 
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.api.installation import installed_name
 from cli.flags import OutputFormat, OutputFormatOption
 from cli.table import TableWriter
 from controllers.api.condition import ConditionResult
@@ -54,7 +55,9 @@ SystemNamespaceOption = Annotated[
 
 async def list_ready_servers(client: Client, namespace: str) -> tuple[Server, ...]:
     """Return the ready name servers from their Service's EndpointSlices. Raises KubeError."""
-    slices = await client.list(ENDPOINT_SLICES, namespace=namespace, label_selector=SERVER_SELECTOR)
+    slices = await client.list(
+        ENDPOINT_SLICES, namespace=namespace, label_selector=await installed_name(client, SERVER_SELECTOR)
+    )
     return live_endpoints(parse_server_slice(item) for item in slices.items)
 
 

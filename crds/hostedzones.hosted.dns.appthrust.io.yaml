@@ -610,14 +610,14 @@ spec:
                     description: Name of the main HostedZone that this page belongs to.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: is immutable
+                      message: is immutable; to change it, create a new object and delete this one
                   digest:
                     type: string
                     description: Digest of the record sets of this page.
                     pattern: ^sha256:[0-9a-f]{64}$
                     x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: is immutable
+                      message: is immutable; to change it, create a new object and delete this one
                   recordSets:
                     type: array
                     description: Record sets, one for each owner name and type.

@@ -133,8 +133,6 @@ spec:
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
-                          required: &id002
-                          - toStorage
                           properties:
                             toStorage:
                               type: object
@@ -146,20 +144,20 @@ spec:
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
-                                  required: &id003
+                                  required: &id002
                                   - clientConfig
                                   properties:
                                     clientConfig:
                                       type: object
                                       description: Connection settings of the webhook.
-                                      required: &id004
+                                      required: &id003
                                       - service
                                       - caBundle
                                       properties:
                                         service:
                                           type: object
                                           description: Service that hosts the webhook.
-                                          required: &id005
+                                          required: &id004
                                           - namespace
                                           - name
                                           properties:
@@ -195,7 +193,7 @@ spec:
                             parameters:
                               type: object
                               description: Schema of spec.parameters.
-                              required: &id006
+                              required: &id005
                               - openAPIV3Schema
                               properties:
                                 openAPIV3Schema:
@@ -224,7 +222,6 @@ spec:
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
-                          required: *id002
                           properties:
                             toStorage:
                               type: object
@@ -236,17 +233,17 @@ spec:
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
-                                  required: *id003
+                                  required: *id002
                                   properties:
                                     clientConfig:
                                       type: object
                                       description: Connection settings of the webhook.
-                                      required: *id004
+                                      required: *id003
                                       properties:
                                         service:
                                           type: object
                                           description: Service that hosts the webhook.
-                                          required: *id005
+                                          required: *id004
                                           properties:
                                             namespace:
                                               type: string
@@ -280,7 +277,7 @@ spec:
                           items:
                             type: object
                             description: A provider-specific condition reason.
-                            required: &id007
+                            required: &id006
                             - conditionType
                             - status
                             - reason
@@ -292,7 +289,7 @@ spec:
                               status:
                                 type: string
                                 description: Condition status that the reason is reported with.
-                                enum: &id008
+                                enum: &id007
                                 - 'True'
                                 - 'False'
                                 - Unknown
@@ -309,7 +306,7 @@ spec:
                             adoption:
                               type: object
                               description: Schema of spec.adoption.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -318,7 +315,7 @@ spec:
                             statusProviderData:
                               type: object
                               description: Schema of status.provider.data.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -348,7 +345,6 @@ spec:
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
-                          required: *id002
                           properties:
                             toStorage:
                               type: object
@@ -360,17 +356,17 @@ spec:
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
-                                  required: *id003
+                                  required: *id002
                                   properties:
                                     clientConfig:
                                       type: object
                                       description: Connection settings of the webhook.
-                                      required: *id004
+                                      required: *id003
                                       properties:
                                         service:
                                           type: object
                                           description: Service that hosts the webhook.
-                                          required: *id005
+                                          required: *id004
                                           properties:
                                             namespace:
                                               type: string
@@ -404,7 +400,7 @@ spec:
                           items:
                             type: object
                             description: A provider-specific condition reason.
-                            required: *id007
+                            required: *id006
                             properties:
                               conditionType:
                                 type: string
@@ -412,7 +408,7 @@ spec:
                               status:
                                 type: string
                                 description: Condition status that the reason is reported with.
-                                enum: *id008
+                                enum: *id007
                               reason:
                                 type: string
                                 description: The reason, in CamelCase.
@@ -441,7 +437,7 @@ spec:
                             options:
                               type: object
                               description: Schema of spec.options.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -450,7 +446,7 @@ spec:
                             adoption:
                               type: object
                               description: Schema of spec.adoption.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -459,7 +455,7 @@ spec:
                             statusProviderData:
                               type: object
                               description: Schema of status.provider.data.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -472,7 +468,7 @@ spec:
                           items:
                             type: object
                             description: A core validation that the provider disables.
-                            required: &id009
+                            required: &id008
                             - name
                             - when
                             properties:
@@ -497,7 +493,7 @@ spec:
                           items:
                             type: object
                             description: A core validation that the provider disables.
-                            required: *id009
+                            required: *id008
                             properties:
                               name:
                                 type: string
@@ -535,7 +531,7 @@ spec:
                             statusProviderData:
                               type: object
                               description: Schema of status.provider.data.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object

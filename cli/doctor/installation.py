@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
 
+from cli.api.installation import installed_name
 from cli.doctor.finding import INSTALL_HINT, Finding, failed, from_api_error, ok, skipped, warning
 from cli.doctor.rbac import DEPLOYMENTS
 from controllers.api.group import API_VERSION, ENDPOINT_SLICES, PROVIDERS, SECRETS, ZONE_CLASSES, ZONES
@@ -52,12 +53,13 @@ async def check_webhook(client: Client, namespace: str) -> AsyncIterator[Finding
 
     Yields nothing if the webhook is not installed; `check_admission` reports that case.
     """
+    name = await installed_name(client, CONFIGURATION_NAME)
     try:
-        configuration = await client.get(WEBHOOK_CONFIGURATIONS, name=CONFIGURATION_NAME)
+        configuration = await client.get(WEBHOOK_CONFIGURATIONS, name=name)
     except (NotFound, ResourceNotServed):
         return
     except KubeError as error:
-        yield from_api_error("webhook", CONFIGURATION_NAME, error)
+        yield from_api_error("webhook", name, error)
     else:
         for finding in check_webhook_configuration(configuration, datetime.now(UTC)):
             yield finding
@@ -111,9 +113,10 @@ def _check_expiry(
 
 
 async def _check_endpoints(client: Client, namespace: str) -> AsyncIterator[Finding]:
-    labels = ("webhook", f"{namespace}/{SERVICE_NAME}")
+    service = await installed_name(client, SERVICE_NAME)
+    labels = ("webhook", f"{namespace}/{service}")
     slices = await client.list(
-        ENDPOINT_SLICES, namespace=namespace, label_selector=f"kubernetes.io/service-name={SERVICE_NAME}"
+        ENDPOINT_SLICES, namespace=namespace, label_selector=f"kubernetes.io/service-name={service}"
     )
     endpoints = [each for part in slices.items for each in part.get("endpoints") or ()]
     ready = sum((each.get("conditions") or {}).get("ready") is not False for each in endpoints)
@@ -147,9 +150,9 @@ async def _check_serving_certificate(client: Client, namespace: str) -> AsyncIte
 async def _secret_name(client: Client, namespace: str) -> str:
     """Return the certificate Secret that the manager mounts, or the default name if the Deployment is unreadable."""
     try:
-        found = await client.get(DEPLOYMENTS, namespace=namespace, name="dns-api-manager")
+        found = await client.get(DEPLOYMENTS, namespace=namespace, name=await installed_name(client, "dns-api-manager"))
     except (NotFound, Forbidden, ResourceNotServed):
-        return SECRET_NAME
+        return await installed_name(client, SECRET_NAME)
     volumes = found["spec"]["template"]["spec"].get("volumes") or ()
     return next(
         (

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from cli.api.installation import installed_name
 from cli.doctor.finding import Finding, failed, ok, skipped, warning
 from cli.flags import read_bool_flag
 from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES
@@ -94,7 +95,7 @@ def _served_namespace(args: Sequence[str]) -> str:
 async def _get_workload(client: Client, namespace: str, name: str) -> Workload | None:
     """Read a Deployment, or return None if it is missing or access is denied."""
     try:
-        found = await client.get(DEPLOYMENTS, namespace=namespace, name=name)
+        found = await client.get(DEPLOYMENTS, namespace=namespace, name=await installed_name(client, name))
     except (NotFound, Forbidden, ResourceNotServed):
         return None
     pod = found["spec"]["template"]["spec"]

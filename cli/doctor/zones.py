@@ -13,8 +13,9 @@ import dns.rcode
 import dns.rdatatype
 
 from cli.api.conditions import pending_reasons
+from cli.api.installation import installed_name
 from cli.doctor.finding import CheckResult, Finding, failed, from_api_error, ok, skipped, warning
-from cli.verify import SERVER_SELECTOR, SERVER_SERVICE, list_ready_servers
+from cli.verify import SERVER_SERVICE, list_ready_servers
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
@@ -63,8 +64,9 @@ async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding
         return
     servers = await list_ready_servers(client, namespace)
     if not servers:
-        remedy = f"check the name server pods: kubectl -n {namespace} get pods,endpointslices -l {SERVER_SELECTOR}"
-        yield failed("servers", f"{namespace}/{SERVER_SERVICE}", "no name server is ready", remedy)
+        remedy = f"check the name server pods: kubectl -n {namespace} get pods,endpointslices -l app.kubernetes.io/component=server"
+        service = await installed_name(client, SERVER_SERVICE)
+        yield failed("servers", f"{namespace}/{service}", "no name server is ready", remedy)
     dns_client = NetworkDnsClient()
     for server in servers:
         for address in server.addresses:

@@ -91,6 +91,7 @@ spec:
                   id:
                     type: string
                     description: Identifier of the zone, to be used in spec.adoption.
+                    pattern: ^[0-9a-f]{32}$
                   status:
                     type: string
                     description: Zone status reported by Cloudflare. It is pending until the domain is delegated.
@@ -179,6 +180,7 @@ spec:
                 description: IDs of all existing records with this name and type. The records must match the RecordSet.
                 minItems: 1
                 maxItems: 1000
+                uniqueItems: true
                 x-kubernetes-list-type: set
                 items:
                   type: string
@@ -188,12 +190,27 @@ spec:
           openAPIV3Schema:
             type: object
             description: Observed state of the Cloudflare records.
-            required:
-            - recordIDs
             properties:
+              records:
+                type: array
+                description: The managed records.
+                uniqueItems: true
+                items:
+                  type: object
+                  description: A record at Cloudflare.
+                  required:
+                  - id
+                  properties:
+                    id:
+                      type: string
+                      description: Identifier of the record, to be used in spec.adoption.
+                      pattern: ^[0-9a-f]{32}$
               recordIDs:
                 type: array
-                description: Identifiers of the records, to be used in spec.adoption.
+                description: 'Deprecated: use records. Only earlier versions write this field.'
+                minItems: 1
+                maxItems: 1000
+                uniqueItems: true
                 x-kubernetes-list-type: set
                 items:
                   type: string

@@ -54,7 +54,7 @@ spec:
                 default: Deny
               tags:
                 type: object
-                description: Additional tags for the hosted zones that dns-api creates.
+                description: Additional tags for the hosted zones that dns-api creates or adopts.
                 additionalProperties:
                   type: string
                   description: Value of the tag with this key.
@@ -98,6 +98,7 @@ spec:
               hostedZoneID:
                 type: string
                 description: ID of the Route 53 hosted zone that is managed for this Zone.
+                pattern: ^Z[A-Z0-9]{1,31}$
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || self.spec.type == ''A'' || self.spec.type == ''AAAA'''
@@ -157,7 +158,7 @@ spec:
                     type: string
                     description: DNS name of the alias target, with a trailing dot.
                     maxLength: 1024
-                    pattern: ^[!-~]+$
+                    pattern: ^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$
                   hostedZoneID:
                     type: string
                     description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load balancer.

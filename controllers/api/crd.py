@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.provider import ProviderSpec
@@ -104,7 +104,7 @@ KINDS = (
         (
             PrinterColumn("Zone", ".spec.zoneRef.name"),
             PrinterColumn("Type", ".spec.type"),
-            PrinterColumn("Name", ".spec.name"),
+            PrinterColumn("Record", ".spec.name"),
             ACCEPTED,
             PROGRAMMED,
             *STATUS_COLUMNS,
@@ -135,7 +135,7 @@ KINDS = (
         RecordWithdrawalStatus,
         (
             PrinterColumn("Zone", ".spec.zoneRef.name"),
-            PrinterColumn("Name", ".spec.name"),
+            PrinterColumn("Record", ".spec.name"),
             PrinterColumn("Address", ".spec.address"),
             ACCEPTED,
             condition_column("Withdrawn"),
@@ -224,15 +224,18 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     return {"type": "object", "description": kind.description, "required": ["spec"], "properties": properties}
 
 
+IMMUTABLE_MESSAGE: Final = "is immutable; to change it, create a new object and delete this one"
+
+
 def _make_immutable(schema: dict[str, Any], path: list[str]) -> None:
     *parents, name = path
     for parent in parents:
         schema = schema["properties"][parent]
     field = schema["properties"][name]
-    field.setdefault("x-kubernetes-validations", []).append({"rule": "self == oldSelf", "message": "is immutable"})
+    field.setdefault("x-kubernetes-validations", []).append({"rule": "self == oldSelf", "message": IMMUTABLE_MESSAGE})
     if name not in schema.get("required", ()):
         schema.setdefault("x-kubernetes-validations", []).append(
-            {"rule": f"has(self.{name}) == has(oldSelf.{name})", "message": f"{name} is immutable"}
+            {"rule": f"has(self.{name}) == has(oldSelf.{name})", "message": f"{name} {IMMUTABLE_MESSAGE}"}
         )
 
 

@@ -13,7 +13,7 @@ from ipaddress import IPv4Address, ip_address
 from typing import Annotated, Any, Final
 
 import dns.name
-from pydantic import Field
+from pydantic import BeforeValidator, Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
@@ -217,7 +217,13 @@ class HostnameRecordSet(Model):
     ref: Annotated[FullRef, Field(description="Reference to the RecordSet.")]
     name: Annotated[str, Field(description="Name relative to the zone.")]
     type: Annotated[str, Field(description="Record type.")]
-    fragment: Annotated[int, Field(ge=0, description="Index of the conversion fragment that produced the RecordSet.")]
+    generation: Annotated[int | None, Field(description="Generation of the RecordSet.")] = None
+    observed_generation: Annotated[int | None, Field(description="Generation that the conditions are based on.")] = None
+    fragment: Annotated[
+        Fragment | None,
+        BeforeValidator(lambda value: None if isinstance(value, int) else value),  # Earlier versions stored an index.
+        Field(description="Content of the RecordSet. Omitted if it could make the status too large."),
+    ] = None
     conditions: Conditions = ()
 
 
@@ -240,6 +246,7 @@ class EndpointRecordSetStatus(Model):
         None
     )
     hostname_count: Annotated[int | None, Field(ge=0, description="Number of hostnames in the spec.")] = None
+    generated_record_set_count: Annotated[int | None, Field(ge=0, description="Number of generated RecordSets.")] = None
     hostnames: Annotated[
         tuple[HostnameStatus, ...],
         Field(

@@ -28,6 +28,14 @@ LEASES: Final = ResourceRef("coordination.k8s.io", "v1", "leases", "Lease")
 
 CORE_FINALIZER: Final = f"{GROUP}/core"
 PROVIDER_FINALIZER: Final = f"{GROUP}/provider"
+# The finalizers of the Go implementation are never added, but are honored and removed along with their equivalents.
+_GO_PROVIDERS: Final = (f"route53.{GROUP}", f"cloudflare.{GROUP}")
+CORE_FINALIZERS: Final = frozenset(
+    {CORE_FINALIZER, f"{GROUP}/zone-finalizer", f"{GROUP}/zoneunit-finalizer"}
+    | {f"{group}/recordset-finalizer" for group in (GROUP, *_GO_PROVIDERS)}
+)
+PROVIDER_FINALIZERS: Final = frozenset({PROVIDER_FINALIZER, *(f"{each}/zoneunit-finalizer" for each in _GO_PROVIDERS)})
+GO_ENDPOINT_FINALIZER: Final = f"endpoint.{GROUP}/generated-recordsets"
 RECONCILE_REQUEST: Final = f"{GROUP}/reconcile-request"
 DESCRIPTION: Final = f"{GROUP}/description"
 CONFIRM_CHANGE: Final = f"{GROUP}/confirm-change"

@@ -110,7 +110,7 @@ class ConversionWebhook(Model):
 
 
 class ToStorage(Model):
-    """A conversion to the storage version. Exactly one of cel and webhook must be set."""
+    """A conversion to the storage version. Set either cel or webhook. If empty, payloads cannot be converted."""
 
     cel: Annotated[str | None, Field(description="CEL expression that returns the converted payload.")] = None
     webhook: Annotated[ConversionWebhook | None, Field(description="Webhook that converts the payload.")] = None
@@ -119,7 +119,7 @@ class ToStorage(Model):
 class Conversion(Model):
     """Conversion of one kind's payload."""
 
-    to_storage: Annotated[ToStorage, Field(description="Conversion to the storage version.")]
+    to_storage: Annotated[ToStorage, Field(description="Conversion to the storage version.")] = ToStorage()
 
 
 class KindContract(Model):

@@ -22,6 +22,7 @@ _COPIED_KEYWORDS: Final = (
     "pattern",
     "minItems",
     "maxItems",
+    "uniqueItems",
     "required",
 )
 _WEBHOOK_ENFORCED_KEYWORDS: Final = (

@@ -53,7 +53,7 @@ spec:
                     description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               provider:
                 type: object
                 description: Provider and version that this spec uses. The provider must match the Zone's. Immutable.
@@ -66,28 +66,28 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               name:
                 type: string
                 description: Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               address:
                 type: string
                 description: Canonical IPv4 or IPv6 address that the name must no longer resolve to. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
             x-kubernetes-validations:
             - rule: has(self.zoneRef) == has(oldSelf.zoneRef)
-              message: zoneRef is immutable
+              message: zoneRef is immutable; to change it, create a new object and delete this one
             - rule: has(self.provider) == has(oldSelf.provider)
-              message: provider is immutable
+              message: provider is immutable; to change it, create a new object and delete this one
             - rule: has(self.name) == has(oldSelf.name)
-              message: name is immutable
+              message: name is immutable; to change it, create a new object and delete this one
             - rule: has(self.address) == has(oldSelf.address)
-              message: address is immutable
+              message: address is immutable; to change it, create a new object and delete this one
           status:
             type: object
             description: Observed state of the RecordWithdrawal. Written by controllers.
@@ -149,7 +149,7 @@ spec:
     - name: Zone
       type: string
       jsonPath: .spec.zoneRef.name
-    - name: Name
+    - name: Record
       type: string
       jsonPath: .spec.name
     - name: Address

@@ -52,26 +52,26 @@ spec:
                     description: UID of the RecordWithdrawal.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               specDigest:
                 type: string
                 description: SHA-256 digest of the RecordWithdrawal's spec, serialized as compact JSON with sorted keys, in
                   the form sha256:<hex>. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               address:
                 type: string
                 description: IP address of the RecordWithdrawal, in canonical form. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               reason:
                 type: string
                 description: Justification for releasing the address without verification. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               reservationRef:
                 type: object
                 description: Object that reserves the address until it is released. Immutable.
@@ -93,18 +93,18 @@ spec:
                     description: UID of the object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
             x-kubernetes-validations:
             - rule: has(self.claimRef) == has(oldSelf.claimRef)
-              message: claimRef is immutable
+              message: claimRef is immutable; to change it, create a new object and delete this one
             - rule: has(self.specDigest) == has(oldSelf.specDigest)
-              message: specDigest is immutable
+              message: specDigest is immutable; to change it, create a new object and delete this one
             - rule: has(self.address) == has(oldSelf.address)
-              message: address is immutable
+              message: address is immutable; to change it, create a new object and delete this one
             - rule: has(self.reason) == has(oldSelf.reason)
-              message: reason is immutable
+              message: reason is immutable; to change it, create a new object and delete this one
             - rule: has(self.reservationRef) == has(oldSelf.reservationRef)
-              message: reservationRef is immutable
+              message: reservationRef is immutable; to change it, create a new object and delete this one
           status:
             type: object
             description: Observed state of the RecordWithdrawalWaiver. Written by controllers.

@@ -43,7 +43,7 @@ spec:
                 description: Domain name in lowercase ASCII, without a trailing dot. Use Punycode for IDNs. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               zoneClassRef:
                 type: object
                 description: ZoneClass that the zone uses. Immutable.
@@ -56,7 +56,7 @@ spec:
                     description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               provider:
                 type: object
                 description: Provider and version that this spec uses. The provider must match the ZoneClass's. Immutable.
@@ -69,7 +69,7 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               adoption:
                 type: object
                 description: Existing zone to adopt from the provider. The Provider defines the schema.
@@ -138,11 +138,11 @@ spec:
                               type: string
             x-kubernetes-validations:
             - rule: has(self.domainName) == has(oldSelf.domainName)
-              message: domainName is immutable
+              message: domainName is immutable; to change it, create a new object and delete this one
             - rule: has(self.zoneClassRef) == has(oldSelf.zoneClassRef)
-              message: zoneClassRef is immutable
+              message: zoneClassRef is immutable; to change it, create a new object and delete this one
             - rule: has(self.provider) == has(oldSelf.provider)
-              message: provider is immutable
+              message: provider is immutable; to change it, create a new object and delete this one
           status:
             type: object
             description: Observed state of the Zone. Written by controllers.

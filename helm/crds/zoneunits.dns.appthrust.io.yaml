@@ -54,7 +54,7 @@ spec:
                     description: Name of the Provider, such as hosted.dns.appthrust.io.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: is immutable
+                      message: is immutable; to change it, create a new object and delete this one
                   version:
                     type: string
                     description: Served version of the Provider, such as v1alpha1.
@@ -82,7 +82,7 @@ spec:
                         description: Name of the object.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: is immutable
+                      message: is immutable; to change it, create a new object and delete this one
                   observedGeneration:
                     type: integer
                     description: Generation of the Zone that this entry is based on.
@@ -92,7 +92,7 @@ spec:
                     description: Domain name of the zone.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: is immutable
+                      message: is immutable; to change it, create a new object and delete this one
                   zoneClassRef:
                     type: object
                     description: ZoneClass that the zone uses.
@@ -106,7 +106,7 @@ spec:
                         description: Name of the object.
                     x-kubernetes-validations:
                     - rule: self == oldSelf
-                      message: is immutable
+                      message: is immutable; to change it, create a new object and delete this one
                   adoption:
                     type: object
                     description: Existing zone to adopt, in the Provider's storage version.
@@ -134,7 +134,7 @@ spec:
                 minimum: 0
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               parts:
                 type: array
                 description: Numbers of the zone's other parts. Set only on part 0.
@@ -683,7 +683,7 @@ spec:
                               description: UID of the object.
             x-kubernetes-validations:
             - rule: has(self.part) == has(oldSelf.part)
-              message: part is immutable
+              message: part is immutable; to change it, create a new object and delete this one
           status:
             type: object
             description: Observed state of the ZoneUnit. Written by controllers.

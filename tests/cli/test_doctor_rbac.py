@@ -167,3 +167,11 @@ def test_lease_permissions_are_scoped_by_namespace_and_name() -> None:
         ("get", NAMESPACE, "dns-api-manager"),
         ("update", NAMESPACE, "dns-api-manager"),
     }
+
+
+async def test_renamed_installation_is_found(api: FakeApi, client: Client, authorizer: Authorizer) -> None:
+    manifests = render("fullnameOverride=edge")
+    authorizer.permissions["edge-manager"] = set(granted_permissions(manifests, "edge-manager"))
+    api.put(DEPLOYMENTS, find_object(manifests, "Deployment", "edge-manager"))
+    api.put("/apis/dns.appthrust.io/v1alpha1/providers", find_object(manifests, "Provider", "route53.dns.appthrust.io"))
+    assert {each.subject for each in await run_checks(client)} == {f"{NAMESPACE}/edge-manager"}

@@ -26,7 +26,7 @@ def cells(line: str) -> list[str]:
 
 def test_get_prints_the_server_side_table(cli: Cli, populated_zone: str) -> None:
     head, *rows = cli.ok("get", "recordsets").splitlines()
-    assert cells(head) == ["NAME", "ZONE", "TYPE", "NAME", "ACCEPTED", "PROGRAMMED", "REASON", "AGE"]
+    assert cells(head) == ["NAME", "ZONE", "TYPE", "RECORD", "ACCEPTED", "PROGRAMMED", "REASON", "AGE"]
     assert [cells(row)[:6] for row in rows] == [
         ["api", "zone", "A", "api", "True", "True"],
         ["www", "zone", "A", "www", "True", "True"],

@@ -137,7 +137,7 @@ class Harness:
             case "cloudflare", "Zone":
                 return {"zoneID": data["zone"]["id"]}
             case "cloudflare", "RecordSet":
-                return {"recordIDs": data["recordIDs"]}
+                return {"recordIDs": [each["id"] for each in data["records"]]}
         return None
 
     def resolve(self, provider: str, name: str) -> Records:

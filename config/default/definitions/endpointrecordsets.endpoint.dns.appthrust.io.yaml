@@ -138,6 +138,10 @@ spec:
                 type: integer
                 description: Number of hostnames in the spec.
                 minimum: 0
+              generatedRecordSetCount:
+                type: integer
+                description: Number of generated RecordSets.
+                minimum: 0
               hostnames:
                 type: array
                 description: Status of each hostname, including those that the source skipped.
@@ -199,7 +203,6 @@ spec:
                         - ref
                         - name
                         - type
-                        - fragment
                         properties:
                           ref:
                             type: object
@@ -218,10 +221,72 @@ spec:
                           type:
                             type: string
                             description: Record type.
-                          fragment:
+                          generation:
                             type: integer
-                            description: Index of the conversion fragment that produced the RecordSet.
-                            minimum: 0
+                            description: Generation of the RecordSet.
+                          observedGeneration:
+                            type: integer
+                            description: Generation that the conditions are based on.
+                          fragment:
+                            type: object
+                            description: Content of the RecordSet. Omitted if it could make the status too large.
+                            required:
+                            - type
+                            - name
+                            properties:
+                              type:
+                                type: string
+                                description: A, AAAA or CNAME.
+                                maxLength: 16
+                                pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
+                              name:
+                                type: string
+                                description: Name relative to the zone. Must equal the name in the input.
+                              ttl:
+                                type: integer
+                                description: Time to live in seconds.
+                                minimum: 1
+                                maximum: 2147483647
+                              a:
+                                type: object
+                                description: Record data for type A.
+                                required:
+                                - addresses
+                                properties:
+                                  addresses:
+                                    type: array
+                                    description: Unique IPv4 addresses in dotted decimal form.
+                                    minItems: 1
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                              aaaa:
+                                type: object
+                                description: Record data for type AAAA.
+                                required:
+                                - addresses
+                                properties:
+                                  addresses:
+                                    type: array
+                                    description: Unique IPv6 addresses. Different notations of one address count as duplicates.
+                                    minItems: 1
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                              cname:
+                                type: object
+                                description: Record data for type CNAME.
+                                required:
+                                - target
+                                properties:
+                                  target:
+                                    type: string
+                                    description: 'The target of the alias: an absolute, lowercase name without a trailing
+                                      dot.'
+                              options:
+                                type: object
+                                description: Provider-specific options.
+                                x-kubernetes-preserve-unknown-fields: true
                           conditions:
                             type: array
                             description: Current conditions, one per type.

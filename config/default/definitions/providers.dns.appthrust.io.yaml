@@ -136,8 +136,6 @@ spec:
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
-                          required: &id002
-                          - toStorage
                           properties:
                             toStorage:
                               type: object
@@ -149,20 +147,20 @@ spec:
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
-                                  required: &id003
+                                  required: &id002
                                   - clientConfig
                                   properties:
                                     clientConfig:
                                       type: object
                                       description: Connection settings of the webhook.
-                                      required: &id004
+                                      required: &id003
                                       - service
                                       - caBundle
                                       properties:
                                         service:
                                           type: object
                                           description: Service that hosts the webhook.
-                                          required: &id005
+                                          required: &id004
                                           - namespace
                                           - name
                                           properties:
@@ -198,7 +196,7 @@ spec:
                             parameters:
                               type: object
                               description: Schema of spec.parameters.
-                              required: &id006
+                              required: &id005
                               - openAPIV3Schema
                               properties:
                                 openAPIV3Schema:
@@ -227,7 +225,6 @@ spec:
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
-                          required: *id002
                           properties:
                             toStorage:
                               type: object
@@ -239,17 +236,17 @@ spec:
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
-                                  required: *id003
+                                  required: *id002
                                   properties:
                                     clientConfig:
                                       type: object
                                       description: Connection settings of the webhook.
-                                      required: *id004
+                                      required: *id003
                                       properties:
                                         service:
                                           type: object
                                           description: Service that hosts the webhook.
-                                          required: *id005
+                                          required: *id004
                                           properties:
                                             namespace:
                                               type: string
@@ -283,7 +280,7 @@ spec:
                           items:
                             type: object
                             description: A provider-specific condition reason.
-                            required: &id007
+                            required: &id006
                             - conditionType
                             - status
                             - reason
@@ -295,7 +292,7 @@ spec:
                               status:
                                 type: string
                                 description: Condition status that the reason is reported with.
-                                enum: &id008
+                                enum: &id007
                                 - 'True'
                                 - 'False'
                                 - Unknown
@@ -312,7 +309,7 @@ spec:
                             adoption:
                               type: object
                               description: Schema of spec.adoption.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -321,7 +318,7 @@ spec:
                             statusProviderData:
                               type: object
                               description: Schema of status.provider.data.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -351,7 +348,6 @@ spec:
                         conversion:
                           type: object
                           description: Conversion of the payload to the storage version.
-                          required: *id002
                           properties:
                             toStorage:
                               type: object
@@ -363,17 +359,17 @@ spec:
                                 webhook:
                                   type: object
                                   description: Webhook that converts the payload.
-                                  required: *id003
+                                  required: *id002
                                   properties:
                                     clientConfig:
                                       type: object
                                       description: Connection settings of the webhook.
-                                      required: *id004
+                                      required: *id003
                                       properties:
                                         service:
                                           type: object
                                           description: Service that hosts the webhook.
-                                          required: *id005
+                                          required: *id004
                                           properties:
                                             namespace:
                                               type: string
@@ -407,7 +403,7 @@ spec:
                           items:
                             type: object
                             description: A provider-specific condition reason.
-                            required: *id007
+                            required: *id006
                             properties:
                               conditionType:
                                 type: string
@@ -415,7 +411,7 @@ spec:
                               status:
                                 type: string
                                 description: Condition status that the reason is reported with.
-                                enum: *id008
+                                enum: *id007
                               reason:
                                 type: string
                                 description: The reason, in CamelCase.
@@ -444,7 +440,7 @@ spec:
                             options:
                               type: object
                               description: Schema of spec.options.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -453,7 +449,7 @@ spec:
                             adoption:
                               type: object
                               description: Schema of spec.adoption.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -462,7 +458,7 @@ spec:
                             statusProviderData:
                               type: object
                               description: Schema of status.provider.data.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object
@@ -475,7 +471,7 @@ spec:
                           items:
                             type: object
                             description: A core validation that the provider disables.
-                            required: &id009
+                            required: &id008
                             - name
                             - when
                             properties:
@@ -500,7 +496,7 @@ spec:
                           items:
                             type: object
                             description: A core validation that the provider disables.
-                            required: *id009
+                            required: *id008
                             properties:
                               name:
                                 type: string
@@ -538,7 +534,7 @@ spec:
                             statusProviderData:
                               type: object
                               description: Schema of status.provider.data.
-                              required: *id006
+                              required: *id005
                               properties:
                                 openAPIV3Schema:
                                   type: object

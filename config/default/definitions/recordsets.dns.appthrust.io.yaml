@@ -327,7 +327,7 @@ spec:
                     description: Name of the referenced object.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               provider:
                 type: object
                 description: Provider and version that this spec uses. The provider must match the Zone's. Immutable.
@@ -340,19 +340,19 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               type:
                 type: string
                 description: Record type, such as A, TXT, SRV or TYPE65280. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               name:
                 type: string
                 description: Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               ttl:
                 type: integer
                 description: Time to live in seconds.
@@ -366,13 +366,13 @@ spec:
                 x-kubernetes-preserve-unknown-fields: true
             x-kubernetes-validations:
             - rule: has(self.zoneRef) == has(oldSelf.zoneRef)
-              message: zoneRef is immutable
+              message: zoneRef is immutable; to change it, create a new object and delete this one
             - rule: has(self.provider) == has(oldSelf.provider)
-              message: provider is immutable
+              message: provider is immutable; to change it, create a new object and delete this one
             - rule: has(self.type) == has(oldSelf.type)
-              message: type is immutable
+              message: type is immutable; to change it, create a new object and delete this one
             - rule: has(self.name) == has(oldSelf.name)
-              message: name is immutable
+              message: name is immutable; to change it, create a new object and delete this one
           status:
             type: object
             description: Observed state of the RecordSet. Written by controllers.
@@ -456,7 +456,7 @@ spec:
     - name: Type
       type: string
       jsonPath: .spec.type
-    - name: Name
+    - name: Record
       type: string
       jsonPath: .spec.name
     - name: Accepted

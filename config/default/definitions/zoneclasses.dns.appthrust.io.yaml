@@ -51,13 +51,13 @@ spec:
                     description: Served version of the Provider, such as v1alpha1.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               controllerName:
                 type: string
                 description: Controller that manages the class, such as hosted.dns.appthrust.io/controller. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
-                  message: is immutable
+                  message: is immutable; to change it, create a new object and delete this one
               identityRef:
                 type: object
                 description: Identity with the provider's credentials. Required if the Provider version declares an identity
@@ -210,9 +210,9 @@ spec:
                     default: 10
             x-kubernetes-validations:
             - rule: has(self.provider) == has(oldSelf.provider)
-              message: provider is immutable
+              message: provider is immutable; to change it, create a new object and delete this one
             - rule: has(self.controllerName) == has(oldSelf.controllerName)
-              message: controllerName is immutable
+              message: controllerName is immutable; to change it, create a new object and delete this one
           status:
             type: object
             description: Observed state of the ZoneClass. Written by controllers.

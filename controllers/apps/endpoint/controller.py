@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any, Final
 
@@ -36,10 +36,12 @@ from controllers.api.endpoint import (
     EndpointReason,
     EndpointRecordSet,
     EndpointRecordSetStatus,
+    Fragment,
     HostnameRecordSet,
     HostnameStatus,
     HostnameZone,
 )
+from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.api.meta import FullRef
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
@@ -79,6 +81,8 @@ from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 from kube.timestamp import format_time
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
+MAX_STATUS_TARGETS: Final = 2000
+"""Fragments repeat the targets for each hostname, so more than this could exceed the object size limit."""
 
 
 def build_status(
@@ -99,6 +103,7 @@ def build_status(
     return EndpointRecordSetStatus(
         observed_generation=generation,
         hostname_count=len(endpoint.spec.hostnames),
+        generated_record_set_count=sum(len(each.record_sets) for each in found),
         hostnames=tuple(found),
         conditions=with_health(
             conditions, generation, endpoint.status.conditions, _unprogrammed(plans, generation, now)
@@ -173,30 +178,27 @@ def _hostname_status(
 
 
 def _record_set_statuses(plan: HostnamePlan, inputs: EndpointInputs) -> list[HostnameRecordSet]:
-    if plan.desired and plan.resolved:
-        return [_desired_record_set_status(each, inputs) for each in (*plan.desired, *plan.previous)]
     owned = sorted(inputs.record_sets_for(plan.hostname), key=lambda each: each.spec.type)
-    return [_retained_record_set_status(index, each) for index, each in enumerate(owned)]
+    listed = (*plan.desired, *plan.previous) if plan.desired and plan.resolved else owned
+    return [_record_set_status(each, inputs) for each in listed]
 
 
-def _desired_record_set_status(desired: GeneratedRecordSet, inputs: EndpointInputs) -> HostnameRecordSet:
-    existing = inputs.context.record_sets.get(desired.key)
+def _record_set_status(record_set: GeneratedRecordSet | RecordSet, inputs: EndpointInputs) -> HostnameRecordSet:
+    existing, endpoint = inputs.context.record_sets.get(record_set.key), inputs.endpoint
+    body = record_set.spec.a or record_set.spec.aaaa
+    targets = len(body.addresses) if body else 1
+    fits = endpoint is not None and len(endpoint.spec.hostnames) * targets <= MAX_STATUS_TARGETS
+    fragment = None
+    with suppress(ValidationError):  # A retained RecordSet may have been stored without admission.
+        fragment = Fragment.model_validate(record_set.spec.dump()) if fits else None
     return HostnameRecordSet(
-        ref=FullRef(namespace=desired.key.namespace, name=desired.key.name),
-        name=desired.spec.name,
-        type=desired.spec.type,
-        fragment=desired.fragment,
-        conditions=without_health(existing.status.conditions) if existing is not None else (),
-    )
-
-
-def _retained_record_set_status(index: int, existing: RecordSet) -> HostnameRecordSet:
-    return HostnameRecordSet(
-        ref=FullRef(namespace=existing.meta.namespace, name=existing.meta.name),
-        name=existing.spec.name,
-        type=existing.spec.type,
-        fragment=index,
-        conditions=without_health(existing.status.conditions),
+        ref=FullRef(namespace=record_set.key.namespace, name=record_set.key.name),
+        name=record_set.spec.name,
+        type=record_set.spec.type,
+        generation=existing.meta.generation if existing else None,
+        observed_generation=existing.status.observed_generation if existing else None,
+        fragment=fragment,
+        conditions=without_health(existing.status.conditions) if existing else (),
     )
 
 
@@ -316,7 +318,18 @@ class EndpointController:
             plans = {hostname: report_unused_targets(plan, inputs) for hostname, plan in plans.items()}
             now = format_time(self._context.wall_clock())
             await self._patch_status(endpoint, build_status(endpoint, inputs, plans, now))
+        elif inputs.endpoint is not None and not inputs.by_hostname:
+            await self._remove_go_finalizer(inputs.endpoint.meta)
         return Requeue(min(delays_s)) if delays_s else None
+
+    async def _remove_go_finalizer(self, meta: ObjectMeta) -> None:
+        if GO_ENDPOINT_FINALIZER in meta.finalizers:
+            kept = [each for each in meta.finalizers if each != GO_ENDPOINT_FINALIZER]
+            patch = {"metadata": {"resourceVersion": meta.resource_version, "finalizers": kept}}
+            with suppress(NotFound):
+                await self._context.client.patch_merge(
+                    ENDPOINT_RECORD_SETS, patch, namespace=meta.namespace, name=meta.name
+                )
 
     async def _plan(
         self, endpoint: EndpointRecordSet, inputs: EndpointInputs

@@ -74,7 +74,6 @@ class GeneratedRecordSet:
     spec: RecordSetSpec
     labels: Mapping[str, str]
     annotations: Mapping[str, str]
-    fragment: int
     existing: RecordSet | None
 
     @property
@@ -197,11 +196,11 @@ def plan_hostname(
     if not fragments:
         return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, "The hostname has no targets or records.")
     desired = []
-    for index, (fragment, body) in enumerate(fragments):
+    for fragment, body in fragments:
         failure = _check_grant(zone, fragment, inputs)
         if failure is not None:
             return HostnamePlan(hostname, zone, failure=failure)
-        each = _build_record_set(hostname, zone, index, fragment, body, inputs)
+        each = _build_record_set(hostname, zone, fragment, body, inputs)
         if each.existing is not None and not _is_shared(each.existing, hostname, inputs):
             return _failed_plan(
                 hostname,
@@ -295,7 +294,7 @@ def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> Endp
 
 
 def _build_record_set(
-    hostname: str, zone: Zone, index: int, fragment: Fragment, body: Mapping[str, Any], inputs: EndpointInputs
+    hostname: str, zone: Zone, fragment: Fragment, body: Mapping[str, Any], inputs: EndpointInputs
 ) -> GeneratedRecordSet:
     owner = inputs.owner(hostname).meta
     name = _select_name(hostname, zone, fragment, inputs)
@@ -318,7 +317,6 @@ def _build_record_set(
             HOSTNAME_ANNOTATION: hostname,
             **{each: owner.annotations[each] for each in COPIED_ANNOTATIONS if each in owner.annotations},
         },
-        fragment=index,
         existing=inputs.record_set(name),
     )
 

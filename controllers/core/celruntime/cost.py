@@ -29,9 +29,10 @@ from controllers.core.pattern import Pattern, PatternError
 
 @dataclass(frozen=True, slots=True)
 class Literal:
-    """A constant; `text` is None unless it is a string."""
+    """A constant; `text` is None unless it is a string. `octets` is the length of a bytes constant."""
 
     text: str | None
+    octets: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +121,9 @@ def _parse_node(expr: Any) -> Node:
     match expr.WhichOneof("kind"):
         case "const_expr":
             constant = expr.const_expr
-            return Literal(constant.string_value if constant.HasField("string_value") else None)
+            return Literal(
+                constant.string_value if constant.HasField("string_value") else None, len(constant.bytes_value)
+            )
         case "ident_expr":
             return Ident(expr.ident_expr.name)
         case "select_expr":
@@ -174,7 +177,7 @@ _MESSAGES: Final[dict[str, tuple[tuple[str, int, str], ...]]] = {
         ("struct_expr", 8, "Struct"),
         ("comprehension_expr", 9, "Loop"),
     ),
-    "Constant": (("string_value", 6, "string"),),
+    "Constant": (("string_value", 6, "string"), ("bytes_value", 7, "bytes")),
     "Ident": (("name", 1, "string"),),
     "Select": (("operand", 1, "Expr"), ("field", 2, "string"), ("test_only", 3, "bool")),
     "Call": (("target", 1, "Expr"), ("function", 2, "string"), ("args", 3, "Expr*")),
@@ -257,17 +260,18 @@ Scope = Mapping[str, SizeBound]
 CostFunc = Callable[[list[SizeBound]], CostEstimate]
 
 
-def estimate_cost(node: Node, scope: Scope) -> CostEstimate:
+def estimate_cost(node: Node, scope: Scope, library: Mapping[str, CostFunc]) -> CostEstimate:
     """Estimate the worst-case cost, given the variable sizes in `scope`. Raise CostError if it has no bound."""
-    result = _Estimator().visit(node, scope)
+    result = _Estimator({**FUNCTION_COSTS, **library}).visit(node, scope)
     input_cost = sum(value.weight for value in scope.values()) * 2
-    return CostEstimate(result.steps + input_cost, result.result)
+    return CostEstimate(result.steps + input_cost + 10 * result.result.weight, result.result)
 
 
 class _Estimator:
     """A syntax tree visitor. Loop bodies are visited several times, so the number of visits is limited."""
 
-    def __init__(self) -> None:
+    def __init__(self, costs: Mapping[str, CostFunc]) -> None:
+        self._costs = costs
         self._remaining = MAX_VISITS
 
     def visit(self, node: Node, scope: Scope) -> CostEstimate:
@@ -277,7 +281,7 @@ class _Estimator:
         match node:
             case Literal():
                 return CostEstimate(
-                    _NODE_COST, SCALAR_BOUND if node.text is None else text_bound(len(node.text.encode()))
+                    _NODE_COST, text_bound(node.octets if node.text is None else len(node.text.encode()))
                 )
             case Ident():
                 return CostEstimate(_NODE_COST, scope.get(node.name, SCALAR_BOUND))
@@ -309,7 +313,7 @@ class _Estimator:
         if node.function == "_?._":
             cost = CostEstimate(_NODE_COST, bounds[0].select(_string_literal(node.arguments[1]) or ""))
         else:
-            cost_func = FUNCTION_COSTS.get(node.function)
+            cost_func = self._costs.get(node.function)
             if cost_func is None:
                 raise CostError(f"function {node.function} is not supported")
             cost = cost_func(bounds)
@@ -377,6 +381,8 @@ class _Iterations:
     @classmethod
     def from_loop(cls, node: Comprehension, source: SizeBound) -> _Iterations:
         element, count = source.loop_variable, min(source.items, MAX_ITERATIONS)
+        if len(node.variables) > 1:
+            element = union_bound(element, source.item)
         full_bytes = element.min_full_bytes
         return cls(
             count,
@@ -405,7 +411,7 @@ def _scan_cost(factor: int) -> CostFunc:
 
 def _transform_cost(factor: int) -> CostFunc:
     """Model a function whose result is no larger than its receiver."""
-    return lambda bounds: CostEstimate(factor * bounds[0].octets, bounds[0])
+    return lambda bounds: CostEstimate(factor * bounds[0].octets + 60 * bounds[0].items, bounds[0])
 
 
 def _passthrough_cost(bounds: list[SizeBound]) -> CostEstimate:
@@ -467,6 +473,19 @@ def _python_call_cost(bounds: list[SizeBound]) -> CostEstimate:
     return CostEstimate(_PYTHON_CALL_COST + 20 * bounds[0].octets, SCALAR_BOUND)
 
 
+def _pairwise_cost(bounds: list[SizeBound]) -> CostEstimate:
+    """Model a function that reorders or filters a list by comparing each pair of items or sort keys."""
+    return CostEstimate(2 * bounds[0].items * bounds[-1].weight, bounds[0])
+
+
+def _flatten_cost(bounds: list[SizeBound]) -> CostEstimate:
+    weight, element = bounds[0].weight, bounds[0].item
+    if len(bounds) > 1:
+        raise CostError("flatten() with a depth is not supported; call flatten() once for each level")
+    items = min(weight // VALUE_OVERHEAD_BYTES, bounds[0].items * max(element.items, 1))
+    return CostEstimate(60 * items, SizeBound(0, items, weight, union_bound(element, element.item)))
+
+
 FUNCTION_COSTS: Final[Mapping[str, CostFunc]] = {
     **dict.fromkeys(("_&&_", "_||_", "!_", "@not_strictly_false", "_-_", "_*_", "_/_", "_%_", "-_"), _scalar_cost),
     **dict.fromkeys(("int", "uint", "double", "bool", "duration", "timestamp"), _scan_cost(4)),
@@ -480,6 +499,11 @@ FUNCTION_COSTS: Final[Mapping[str, CostFunc]] = {
     ),
     **dict.fromkeys(("isIP", "isIPv4", "isIPv6", "isDNSName"), _python_call_cost),
     **dict.fromkeys(("_[_]", "_[?_]"), _index_cost),
+    **dict.fromkeys(("slice", "bytes", "base64.decode"), _transform_cost(8)),
+    **dict.fromkeys(("sort", "@sortByAssociatedKeys", "distinct"), _pairwise_cost),
+    **dict.fromkeys(("first", "last"), _index_cost),
+    "base64.encode": lambda bounds: CostEstimate(8 * bounds[0].octets, text_bound(2 * bounds[0].octets + 4)),
+    "flatten": _flatten_cost,
     "hasValue": _scalar_cost,
     "_?_:_": _conditional_cost,
     "@in": _membership_cost,

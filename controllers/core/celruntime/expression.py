@@ -16,7 +16,7 @@ from ipaddress import AddressValueError, IPv4Address, IPv6Address
 from typing import Any, Final
 
 import cel_expr_python.cel as engine
-from cel_expr_python.ext import ext_optional, ext_strings
+from cel_expr_python.ext import ext_bindings, ext_encoders, ext_optional, ext_strings
 from google.protobuf import (  # type: ignore[import-untyped] # no stubs are installed for protobuf
     descriptor_pb2,
     descriptor_pool,
@@ -25,6 +25,7 @@ from google.protobuf import (  # type: ignore[import-untyped] # no stubs are ins
 )
 
 from controllers.core.celruntime.cost import MAX_COST, CostError, estimate_cost, find_names, parse_checked, rename_calls
+from controllers.core.celruntime.library import LIBRARY_COSTS, declare_library, to_json
 from controllers.core.celruntime.shape import InputError, Shape, ShapeKind, bound_from_shape, convert_input
 from controllers.core.pattern import Pattern
 from zonemodel.name import validate_domain_name
@@ -202,7 +203,7 @@ class Expression:
                 return CelFailure(
                     _format_engine_error(str(result.value())).replace(f"{_CACHED_MATCHES}(", f"{_MATCHES}(")
                 )
-            return result.plain_value()
+            return to_json(result.plain_value())
         except (RuntimeError, TypeError) as error:  # engine errors, or a result with no Python equivalent
             return CelFailure(_format_engine_error(str(error)))
 
@@ -217,7 +218,8 @@ class Bindings:
 class Environment:
     """The variables that a family of expressions reads, by name and shape.
 
-    With `bounded=False`, neither cost nor input size is limited, and the caller must enforce a timeout.
+    With `bounded=False`, neither cost nor input size is limited, and the caller must enforce a timeout. That mode
+    is for the validation rules of CRDs, so it lacks kro's functions.
     """
 
     def __init__(self, variables: Mapping[str, Shape], *, bounded: bool = True) -> None:
@@ -225,9 +227,11 @@ class Environment:
         self._shapes = dict(variables)
         messages = DescriptorBuilder()
         types = {name: _cel_type(messages, name, shape) for name, shape in variables.items()}
-        self._typed = _build_environment(types, messages.pool(), _declare_predicates())
+        self._typed = _build_environment(types, messages.pool(), _declare_predicates(), kro=bounded)
         untyped = dict.fromkeys(variables, _DYNAMIC)
-        self._untyped = _build_environment(untyped, None, [*_declare_predicates(), _declare_cached_matches()])
+        self._untyped = _build_environment(
+            untyped, None, [*_declare_predicates(), _declare_cached_matches()], kro=bounded
+        )
         self._bounds = {name: bound_from_shape(shape) for name, shape in variables.items()}
 
     def compile(self, text: str, result_type: ResultType) -> Expression | CelFailure:
@@ -248,7 +252,11 @@ class Environment:
                 f"expression must evaluate to {_TYPE_DESCRIPTIONS[result_type]}, got {checked.return_type().name()}"
             )
         try:
-            steps = estimate_cost(parse_checked(checked.serialize()), self._bounds).steps if self._bounded else 0
+            steps = (
+                estimate_cost(parse_checked(checked.serialize()), self._bounds, LIBRARY_COSTS).steps
+                if self._bounded
+                else 0
+            )
         except CostError as error:
             return CelFailure(str(error))
         if steps > MAX_COST:
@@ -280,9 +288,16 @@ def _cel_type(messages: DescriptorBuilder, name: str, shape: Shape) -> Any:
     return _SCALARS.get(shape.kind, _DYNAMIC)
 
 
-def _build_environment(variables: Mapping[str, Any], pool: Any, functions: list[Any]) -> Any:
-    extensions = [ext_strings.ExtStrings(), ext_optional.ExtOptional()]
-    return engine.NewEnv(descriptor_pool=pool, variables=dict(variables), extensions=extensions, functions=functions)
+def _build_environment(variables: Mapping[str, Any], pool: Any, functions: list[Any], *, kro: bool) -> Any:
+    extensions: list[Any] = [ext_strings.ExtStrings(), ext_optional.ExtOptional()]
+    config = None
+    if kro:
+        extensions += [ext_bindings.ExtBindings(), ext_encoders.ExtEncoders()]
+        functions = [*functions, *declare_library(typed=pool is not None)]
+        config = engine.NewEnvConfigFromYaml("extensions: [{name: lists}, {name: two-var-comprehensions}]")
+    return engine.NewEnv(
+        descriptor_pool=pool, config=config, variables=dict(variables), extensions=extensions, functions=functions
+    )
 
 
 def _declare_predicates() -> list[Any]:

@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
+from functools import reduce
 from typing import Any, Final
 
 MAX_INPUT_BYTES: Final = 512 * 1024
@@ -213,6 +214,14 @@ def concat_bound(first: SizeBound, second: SizeBound) -> SizeBound:
         widest.element,
         is_map=widest.is_map,
     )
+
+
+def merge_bound(bounds: list[SizeBound]) -> SizeBound:
+    """Return the bound of a list or map that contains the elements and fields of all the arguments."""
+    element = reduce(union_bound, (item for each in bounds for item in (each.item, *each.fields.values())))
+    items = sum(each.items + len(each.fields) for each in bounds)
+    is_map = any(each.is_map or each.fields for each in bounds)
+    return SizeBound(0, items, sum(each.weight for each in bounds), element, is_map=is_map)
 
 
 def _clamp_weight(weight: int) -> int:

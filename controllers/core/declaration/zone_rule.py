@@ -16,7 +16,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
-from controllers.api.group import CORE_FINALIZER
+from controllers.api.group import CORE_FINALIZERS
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit, part_name
@@ -122,7 +122,7 @@ def _check_class_accepted(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 
 def has_only_foreign_finalizers(meta: ObjectMeta) -> bool:
     """Return whether a terminating object has finalizers left, but not the core finalizer."""
-    return meta.deleting and bool(meta.finalizers) and CORE_FINALIZER not in meta.finalizers
+    return meta.deleting and bool(meta.finalizers) and CORE_FINALIZERS.isdisjoint(meta.finalizers)
 
 
 def describe_finalizers(meta: ObjectMeta) -> str:

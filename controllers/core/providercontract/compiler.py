@@ -245,11 +245,10 @@ EXPECTED_CA_BUNDLE: Final = "a base64-encoded PEM CA bundle"
 
 
 def validate_conversion(to_storage: Field) -> Iterator[FieldError]:
-    """Require exactly one of `cel` and `webhook`, and validate the webhook's settings."""
+    """Allow at most one of `cel` and `webhook`, and validate the webhook's settings."""
     cel, webhook = to_storage.child("cel"), to_storage.child("webhook")
-    if cel.present == webhook.present:
-        allowed = "an object with exactly one of cel and webhook"
-        yield to_storage.error(allowed, FieldErrorType.FORBIDDEN if cel.present else FieldErrorType.REQUIRED)
+    if cel.present and webhook.present:
+        yield to_storage.error("an object with only one of cel and webhook", FieldErrorType.FORBIDDEN)
     if webhook.present:
         yield from _validate_webhook(webhook)
 

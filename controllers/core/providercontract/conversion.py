@@ -135,6 +135,11 @@ def plan_conversion(
         return Converted(present)
     if (expression := served.conversion(target)) is not None:
         result = expression.convert(present)
+        if isinstance(result, CelFailure) and len(present) < len(target.payloads):
+            # Expressions written for the Go implementation expect an absent payload to be an empty object.
+            retried = expression.convert({name: present.get(name, {}) for name in target.payloads})
+            if not isinstance(retried, CelFailure):
+                result = {name: value for name, value in retried.items() if name in present or value != {}}
         if isinstance(result, CelFailure):
             return ConversionFailed(f"CEL evaluation error: {result.reason}")
         return validate_output(target, result, storage)

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from controllers.api.condition import MAX_MESSAGE_CHARS
+from controllers.api.crd import IMMUTABLE_MESSAGE
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, require_object, require_string, truncate
 
 
@@ -50,7 +51,8 @@ def validate_immutable(new: Field, old: Field, names: Sequence[str]) -> Iterator
     for name in names:
         before, after = old.at(name), new.at(name)
         if before.value != after.value:
-            yield after.error(f"{describe_value(before.value)} (field is immutable)", FieldErrorType.FORBIDDEN)
+            allowed = f"{describe_value(before.value)} (field {IMMUTABLE_MESSAGE})"
+            yield after.error(allowed, FieldErrorType.FORBIDDEN)
 
 
 def is_subdomain(text: str) -> bool:

@@ -178,7 +178,8 @@ def _validate_conversions(version: Field) -> Iterator[FieldError]:
     for target in ClaimKind:
         contract = version.child(target.value)
         conversion = contract.child("conversion")
-        if storage is True and conversion.present:
+        # Go clients serialize an unset conversion as `toStorage: {}`.
+        if storage is True and conversion.child("toStorage").value:
             yield conversion.error("no value on the storage version", FieldErrorType.FORBIDDEN)
         payloads = [name for name in target.payloads if contract.child("schemas").child(name).present]
         if storage is False and served is True and payloads and not conversion.present:

@@ -15,7 +15,8 @@ import structlog
 
 from controllers.api.group import (
     CORE_FINALIZER,
-    PROVIDER_FINALIZER,
+    CORE_FINALIZERS,
+    PROVIDER_FINALIZERS,
     RECONCILE_REQUEST,
     RECORD_SETS,
     ZONE_UNITS,
@@ -158,7 +159,7 @@ class ZoneUnitWriter:
         """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""
         emptied = composition.parts is not None and unit.spec.part not in composition.parts
         if unit.meta.deleting:
-            if PROVIDER_FINALIZER not in unit.meta.finalizers:
+            if PROVIDER_FINALIZERS.isdisjoint(unit.meta.finalizers):
                 await self._remove_finalizer(ZONE_UNITS, unit.meta)
         elif composition.delete_units or (emptied and not unit.spec.record_sets):
             await self._delete(zone, unit)
@@ -181,7 +182,7 @@ class ZoneUnitWriter:
 
     async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec) -> None:
         operations = [resource_version_precondition(unit.meta.resource_version)]
-        if CORE_FINALIZER not in unit.meta.finalizers:
+        if _needs_finalizer(unit.meta):
             operations.append(
                 {"op": "add", "path": "/metadata/finalizers", "value": [*unit.meta.finalizers, CORE_FINALIZER]}
             )
@@ -253,10 +254,10 @@ class ZoneUnitWriter:
         released[_object_id(ref, meta)] = meta.resource_version
 
     async def _remove_finalizer(self, ref: ResourceRef, meta: ObjectMeta) -> None:
-        if CORE_FINALIZER in meta.finalizers:
+        if CORE_FINALIZERS.intersection(meta.finalizers):
             try:
                 await self._set_finalizers(
-                    ref, meta, [finalizer for finalizer in meta.finalizers if finalizer != CORE_FINALIZER]
+                    ref, meta, [finalizer for finalizer in meta.finalizers if finalizer not in CORE_FINALIZERS]
                 )
             except NotFound:
                 return

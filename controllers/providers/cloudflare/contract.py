@@ -166,7 +166,7 @@ class RecordAdoption(Payload):
 class ZoneInfo(Model):
     """The zone at Cloudflare."""
 
-    id: Annotated[str, Field(description="Identifier of the zone, to be used in spec.adoption.")]
+    id: Annotated[str, Field(pattern=ID_PATTERN, description="Identifier of the zone, to be used in spec.adoption.")]
     status: Annotated[
         str, Field(description="Zone status reported by Cloudflare. It is pending until the domain is delegated.")
     ]
@@ -179,20 +179,26 @@ class ZoneData(Model):
     zone: Annotated[ZoneInfo, Field(description="The zone at Cloudflare.")]
 
 
+class RecordInfo(Model):
+    """A record at Cloudflare."""
+
+    id: Annotated[str, Field(pattern=ID_PATTERN, description="Identifier of the record, to be used in spec.adoption.")]
+
+
 class RecordSetData(Model):
     """Observed state of the Cloudflare records."""
 
+    records: Annotated[
+        tuple[RecordInfo, ...], Field(description="The managed records.", json_schema_extra={"uniqueItems": True})
+    ] = ()
     record_ids: Annotated[
         tuple[str, ...],
         Field(
             alias="recordIDs",
-            description="Identifiers of the records, to be used in spec.adoption.",
-            json_schema_extra={
-                "items": {"type": "string", "description": "Identifier of a record.", "pattern": ID_PATTERN},
-                "x-kubernetes-list-type": "set",
-            },
+            description="Deprecated: use records. Only earlier versions write this field.",
+            json_schema_extra=_id_list_schema("Identifier of a record."),
         ),
-    ]
+    ] = ()
 
 
 MIN_TTL_S: Final = 60

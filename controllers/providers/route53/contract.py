@@ -106,7 +106,7 @@ class Parameters(Model):
         Field(
             default_factory=dict,
             max_length=MAX_TAGS,
-            description="Additional tags for the hosted zones that dns-api creates.",
+            description="Additional tags for the hosted zones that dns-api creates or adopts.",
             json_schema_extra={
                 "additionalProperties": {
                     "type": "string",
@@ -191,7 +191,7 @@ def _validate_tags(tags: Mapping[str, str]) -> Iterator[FieldError]:
 
 
 HOSTED_ZONE_ID_PATTERN: Final = "^Z[A-Z0-9]{1,31}$"
-DNS_NAME_PATTERN: Final = "^[!-~]+$"
+DNS_NAME_PATTERN: Final = r"^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$"
 MAX_DNS_NAME_CHARS: Final = 1024
 
 
@@ -217,7 +217,12 @@ class ZoneData(Model):
     """Observed state of the hosted zone."""
 
     hosted_zone_id: Annotated[
-        str, Field(alias="hostedZoneID", description="ID of the Route 53 hosted zone that is managed for this Zone.")
+        str,
+        Field(
+            alias="hostedZoneID",
+            pattern=HOSTED_ZONE_ID_PATTERN,
+            description="ID of the Route 53 hosted zone that is managed for this Zone.",
+        ),
     ]
 
 

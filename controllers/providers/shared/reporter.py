@@ -23,7 +23,7 @@ from controllers.api.condition import (
     summarize_condition,
     with_health,
 )
-from controllers.api.group import PROVIDER_FINALIZER, ZONE_UNITS
+from controllers.api.group import PROVIDER_FINALIZER, PROVIDER_FINALIZERS, ZONE_UNITS
 from controllers.api.meta import ApiObject
 from controllers.api.patch import PatchOperation, resource_version_precondition
 from controllers.api.zone_class import ZoneClassStatus
@@ -203,7 +203,7 @@ class StatusReporter:
                 old = self.get_status(part)
                 cleared = old.model_copy(update={"observed_generation": part.meta.generation, "record_sets": ()})
                 yield from self._patch_status(part, old, cleared)
-            if PROVIDER_FINALIZER in part.meta.finalizers:
+            if PROVIDER_FINALIZERS.intersection(part.meta.finalizers):
                 yield from _remove_finalizer(part)
 
     def _remaining_delays_s(self, zone: ObjectKey) -> Iterator[float]:
@@ -283,8 +283,11 @@ def _try_status_patch(part: ZoneUnit, operations: Sequence[PatchOperation]) -> G
 
 
 def _remove_finalizer(part: ZoneUnit) -> PatchSequence:
-    path = f"{FINALIZERS_PATH}/{part.meta.finalizers.index(PROVIDER_FINALIZER)}"
-    operations = [{"op": "test", "path": path, "value": PROVIDER_FINALIZER}, {"op": "remove", "path": path}]
+    operations: list[PatchOperation] = []
+    for index, name in reversed(list(enumerate(part.meta.finalizers))):
+        if name in PROVIDER_FINALIZERS:
+            path = f"{FINALIZERS_PATH}/{index}"
+            operations += [{"op": "test", "path": path, "value": name}, {"op": "remove", "path": path}]
     with suppress(NotFound):
         yield Patch(ZONE_UNITS, part.key, operations)
 

@@ -14,6 +14,7 @@ from controllers.api.endpoint import (
     OMITTED_HOSTNAMES_ANNOTATION,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
+    HostnameRecordSet,
 )
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.registry import AppsConfig
@@ -41,6 +42,32 @@ async def test_endpoint_generates_record_sets_in_matching_zone(harness: Harness)
         "example.test",
         ["A", "AAAA"],
     )
+
+
+async def test_status_has_fragments_unless_they_are_too_large(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("controllers.apps.endpoint.controller.MAX_STATUS_TARGETS", 1)
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("small", ["app.example.test"])
+    await harness.endpoint("large", ["big.example.test"], "192.0.2.1", "192.0.2.2")
+    await harness.until_reason("small", "app.example.test", "True/Resolved")
+    await harness.until_reason("large", "big.example.test", "True/Resolved")
+    (entry,) = (await harness.hostname("small", "app.example.test"))["recordSets"]
+    assert entry["fragment"].items() >= {"type": "A", "name": "app", "a": {"addresses": ["192.0.2.1"]}}.items()
+    assert "fragment" not in (await harness.hostname("large", "big.example.test"))["recordSets"][0]
+    assert HostnameRecordSet.model_validate({**entry, "fragment": 0}).fragment is None
+
+
+async def test_go_finalizer_is_removed_after_the_record_sets(harness: Harness) -> None:
+    await harness.zone("zone", "example.test")
+    await harness.endpoint("one", ["app.example.test"])
+    patch = {"metadata": {"finalizers": ["endpoint.dns.appthrust.io/generated-recordsets"]}}
+    await harness.client.patch_merge(ENDPOINT_RECORD_SETS, patch, namespace=NAMESPACE, name="one")
+    await harness.until_records(APP)
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="one")
+    await harness.until(lambda: harness.is_gone(ENDPOINT_RECORD_SETS, "one"))
+    await harness.until_records()
 
 
 async def test_hostname_uses_zone_with_longest_label_match(harness: Harness) -> None:

@@ -274,7 +274,9 @@ def _was_programmed(plan: ItemPlan, entry: UnitRecordSetStatus | None) -> bool:
 def recorded_ids(entry: UnitRecordSetStatus | None) -> tuple[str, ...]:
     """Return the record IDs in a RecordSet's status."""
     data = entry.provider.data if entry is not None and entry.provider is not None else None
-    ids = (data or {}).get("recordIDs")
+    ids = (data or {}).get("recordIDs")  # written by earlier versions
+    if isinstance(records := (data or {}).get("records"), list):
+        ids = [each.get("id") for each in records if isinstance(each, dict)]
     return tuple(each for each in ids if is_valid_id(each)) if isinstance(ids, list) else ()
 
 
@@ -299,7 +301,7 @@ def _build_result(plan: ItemPlan, outcome: ChangeResult | None, recorded: tuple[
             if plan.condition is None and not plan.change
             else tuple(sorted({*recorded, *plan.owned_ids}))
         )
-    data = {"recordIDs": list(ids)} if ids else None
+    data = {"records": [{"id": each} for each in dict.fromkeys(ids)]} if ids else None
     if plan.item.error and not plan.item.source.deletion_requested:
         return replace(invalid_item_result(plan.item.error), data=data)
     condition: ConditionResult = PROGRAMMED

@@ -38,6 +38,10 @@ class ProviderEvents:
     def zone_adopted(self, zone_id: str) -> None:
         self._emit_zone_event(ADOPTED, f"Adopted hosted zone {zone_id} for {self._domain}.")
 
+    def zone_not_tagged(self, zone_id: str, cause: str) -> None:
+        message = f"Failed to tag hosted zone {zone_id}; check the IAM policy and the limit of 50 tags. {cause}"
+        self._recorder.event(self._zone, EventType.WARNING, "Route53HostedZoneNotTagged", message)
+
     def zone_deleted(self, zone_id: str) -> None:
         self._emit_zone_event(DELETED, f"Deleted hosted zone {zone_id} for {self._domain}.")
 

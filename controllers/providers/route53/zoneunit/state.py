@@ -20,6 +20,7 @@ from controllers.providers.route53.codec import (
     build_alias_record,
     build_record,
     format_values,
+    strip_id_prefix,
 )
 from controllers.providers.route53.contract import parse_alias_target
 from controllers.providers.route53.zoneclass.rules import ResolvedZoneClass
@@ -170,7 +171,10 @@ def parse_provider_state(state: Mapping[str, Any] | None) -> ProviderState:
     zone, change, records = (
         _as_mapping(state.get(name)) for name in ("hostedZone", "pendingHostedZoneChange", "pendingRecordSetChange")
     )
-    ids = records.get("changeIDs")
+    ids = records.get("changeIDs", [strip_id_prefix(records["id"])] if _as_string(records.get("id")) else None)
+    # The Go implementation stores one change ID, and the hosted zone ID at the top level.
+    if not zone and "hostedZoneID" in state:
+        zone = {"id": state["hostedZoneID"], "created": str(state.get("callerReference")).startswith("dns-api:")}
     return ProviderState(
         caller_reference=_as_string(state.get("callerReference")),
         hosted_zone_id=_as_string(zone.get("id")),
@@ -214,6 +218,8 @@ class RecordSetState:
 def parse_record_set_state(state: Mapping[str, Any] | None) -> RecordSetState | None:
     state = state or {}
     zone, name, kind = (_as_string(state.get(member)) for member in ("hostedZoneID", "name", "type"))
+    if go_name := _as_string(state.get("recordName")):  # written by the Go implementation
+        name, kind = go_name.replace(r"\052", "*").removesuffix("."), _as_string(state.get("recordType"))
     if zone is None or name is None or kind is None:
         return None
     return RecordSetState(zone, RecordKey(name, kind), _as_string(state.get("intent")), _as_string(state.get("change")))

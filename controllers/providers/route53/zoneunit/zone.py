@@ -20,7 +20,12 @@ from controllers.providers.route53.contract import (
     owner_tags,
     parse_adopted_zone_id,
 )
-from controllers.providers.route53.errors import CallerReferenceUsedError, NotFoundError
+from controllers.providers.route53.errors import (
+    AccessDeniedError,
+    CallerReferenceUsedError,
+    NotFoundError,
+    RejectedError,
+)
 from controllers.providers.route53.zoneunit.events import ProviderEvents
 from controllers.providers.route53.zoneunit.state import ProviderState, ZoneChange, ZoneOperation
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
@@ -119,9 +124,14 @@ class HostedZoneSyncer:
             )
             await self._save(state)
             self._events.zone_adopted(zone.id)
-        if state.created:
-            await self._sync_tags(parameters, zone)
-        return await self._poll_change(zone, state)
+        try:
+            # The writers of a shared zone must not keep overwriting each other's tags.
+            await self._sync_tags(parameters, zone, overwrite=state.created or parameters.ownership.owner is None)
+        except (AccessDeniedError, RejectedError) as error:
+            if state.created:
+                raise
+            self._events.zone_not_tagged(zone.id, error.message)
+        return await self._poll_change(zone, replace(state, account=self._client.account_id))
 
     async def finalize(self, policy: DeletionPolicy, state: ProviderState) -> ZoneSyncResult:
         """Apply the deletion policy. The result has `deleted` set when cleanup is complete."""
@@ -194,8 +204,10 @@ class HostedZoneSyncer:
             self._events.zone_submitted(change.operation, zone.id, change.change_id)
         return ZoneSyncResult(state, programmed=CREATING)
 
-    async def _sync_tags(self, parameters: Parameters, zone: HostedZone) -> None:
+    async def _sync_tags(self, parameters: Parameters, zone: HostedZone, *, overwrite: bool) -> None:
         desired, current = desired_tags(parameters, self._spec), await self._client.list_tags(zone.id)
+        if not overwrite:
+            desired |= current
         missing = {key: value for key, value in desired.items() if current.get(key) != value}
         if missing:
             await self._client.add_tags(zone.id, missing)

@@ -17,6 +17,7 @@ from controllers.core.providercontract.contract import (
     resolve_version,
     storage_version,
 )
+from controllers.core.providercontract.conversion import Converted, plan_conversion
 from controllers.core.webhook.claims import validate_record_set
 from controllers.core.webhook.provider import validate_provider
 from tests.controllers.core.webhook.build import ABSENT, PROVIDER, provider, record_set, schema
@@ -109,6 +110,14 @@ def test_cel_conversion_transforms_the_payload() -> None:
     assert conversion is not None
     assert conversion.convert({"options": {"mode": "raw"}}) == {"options": {"raw": True}}
     assert conversion.convert({"options": {"mode": "plain"}}) == {"options": {"raw": False}}
+
+
+@pytest.mark.parametrize("adoption", ["has(self.adoption.id) ? self.adoption : omit()", "self.adoption"])
+def test_conversion_can_read_an_absent_payload(adoption: str) -> None:
+    served = converting(f"self.merge({{'options': omit(), 'adoption': {adoption}}})")
+    storage = ContractCache().resolve(parse_provider(provider()), ref("v1"))
+    assert isinstance(storage, Contract)
+    assert plan_conversion(ClaimKind.RECORD_SET, {"options": {"mode": "raw"}}, served, storage) == Converted({})
 
 
 def test_failed_cel_conversion_names_the_missing_field() -> None:

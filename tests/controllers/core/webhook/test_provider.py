@@ -240,11 +240,6 @@ INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{TO_STORAGE}.cel", "INVALID")},
     ),
     (
-        "conversion: neither cel nor webhook",
-        {"spec.versions": second({"recordSet.conversion.toStorage": {}})},
-        {(TO_STORAGE, "REQUIRED")},
-    ),
-    (
         "conversion: both cel and webhook",
         {"spec.versions": second({"recordSet.conversion.toStorage.webhook": WEBHOOK})},
         {(TO_STORAGE, "FORBIDDEN")},
@@ -293,6 +288,8 @@ def test_invalid_provider_reports_field_and_reason(changes: dict[str, Any], expe
 
 VALID_CASES: list[tuple[str, dict[str, Any]]] = [
     ("several versions", {"spec.versions": second({})}),
+    ("an empty conversion", {"spec.versions": second({"recordSet.conversion.toStorage": {}})}),
+    ("an empty conversion on the storage version", {f"{V}.recordSet.conversion": {"toStorage": {}}}),
     ("a conversion by webhook", {"spec.versions": second({"recordSet.conversion.toStorage": {"webhook": WEBHOOK}})}),
     (
         "a version that is no longer served",

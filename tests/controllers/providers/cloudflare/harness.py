@@ -187,7 +187,7 @@ class Harness:
     def record_ids(self, name: str) -> list[str]:
         found = self.record_set(name)
         data = found.status.provider.data if found is not None and found.status.provider is not None else None
-        return list((data or {}).get("recordIDs", ()))
+        return [each["id"] for each in (data or {}).get("records", ())]
 
     def condition(self, found: Any, kind: str) -> Condition | None:
         """Return the condition if it is for the object's current generation."""

@@ -97,7 +97,7 @@ async def test_invalid_record_ids_are_not_written_to_status(env: Harness, kind: 
                 each
                 for entry in unit.status.record_sets
                 if entry.provider is not None and entry.provider.data
-                for each in entry.provider.data["recordIDs"]
+                for each in (record["id"] for record in entry.provider.data["records"])
             )
 
     env.units.subscribe(on_change)

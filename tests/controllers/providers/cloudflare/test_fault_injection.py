@@ -170,7 +170,8 @@ class Run:
         blockers = [f"RecordSet {TEAM}/{obj['metadata']['name']} blocks" for obj in claims if self._has_conflict(obj)]
         expected: set[str] = set()
         for obj in listing.items:
-            ids = set((obj.get("status", {}).get("provider") or {}).get("data", {}).get("recordIDs", ()))
+            data = (obj.get("status", {}).get("provider") or {}).get("data", {})
+            ids = {each["id"] for each in data.get("records", ())}
             is_held = any(each in str(obj.get("status")) for each in blockers)
             if not is_held and (obj not in claims or not self._is_reconciled(obj, ids)):
                 return False

@@ -103,7 +103,7 @@ def test_zone_and_all_record_types_are_created_and_deleted(kubectl: Command, clo
         name = manifest["metadata"]["name"]
         wait(kubectl, f"recordset/{name}")
         assert remote_records(cloudflare, manifest) == expected
-        ids = kubectl.json("get", "recordset", name)["status"]["provider"]["data"]["recordIDs"]
+        ids = [each["id"] for each in kubectl.json("get", "recordset", name)["status"]["provider"]["data"]["records"]]
         assert len(ids) == len(expected)
     (proxied,) = [each for each in cloudflare.state.records[zone_id(cloudflare)].values() if each["proxied"]]
     assert proxied["ttl"] == 1

@@ -6,6 +6,7 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
+from kube.errors import Invalid
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.fake.zone import HostedZone
@@ -16,6 +17,7 @@ from tests.controllers.providers.route53.harness import (
     TEAM,
     Harness,
     a,
+    alias,
     api_record_set,
     identity,
     zone,
@@ -93,14 +95,13 @@ async def test_private_and_similarly_named_zones_do_not_conflict(env: Harness) -
     assert len(env.zones) == 4
 
 
-async def test_adoption_requires_public_zone_and_adds_no_tags(env: Harness) -> None:
+async def test_adoption_requires_public_zone_and_adds_tags(env: Harness) -> None:
     private, public = foreign_zone(env.aws, private=True), foreign_zone(env.aws)
     await env.apply(identity(), zone_class(), zone(adopt=private.id))
     await env.wait_for_condition(ZONES, "zone", "Programmed", "False", "ExternalResourceMismatch")
     await env.apply(zone(adopt=public.id))
     await env.wait_until_programmed(ZONES, "zone")
-    assert public.tags == {}
-    assert env.aws.count() == 0
+    assert (public.tags["appthrust.io/managed-by"], private.tags) == ("dns-api", {})
 
 
 async def test_unowned_records_block_hosted_zone_deletion(env: Harness) -> None:
@@ -350,3 +351,59 @@ async def test_denied_write_affects_only_record_set_condition(env: Harness) -> N
         await env.wait_for_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderAccessDenied")
         await env.wait_until_programmed(ZONES, "zone")
     await env.wait_until_programmed(RECORD_SETS, "www")
+
+
+async def test_adopted_shared_zone_keeps_the_tags_of_another_writer(env: Harness) -> None:
+    shared = foreign_zone(env.aws)
+    shared.tags["appthrust.io/zone-name"] = "other"
+    ownership = {"mode": "Snapshot", "ownerID": "second"}
+    await env.apply(identity(), zone_class(ownership=ownership, tags={"team": "a"}), zone(adopt=shared.id))
+    await env.wait_until_programmed(ZONES, "zone")
+    assert (shared.tags["appthrust.io/zone-name"], shared.tags["team"]) == ("other", "a")
+
+
+async def test_adopted_zone_that_cannot_be_tagged_is_still_managed(env: Harness) -> None:
+    full = foreign_zone(env.aws)
+    full.tags.update({f"key{number}": "" for number in range(50)})
+    await env.apply(identity(), zone_class(), zone(adopt=full.id), a("www", "192.0.2.1", name="www"))
+    await env.wait_until_programmed(RECORD_SETS, "www")
+    await env.wait_for_event("zone", "Route53HostedZoneNotTagged")
+
+
+async def test_malformed_names_and_ids_are_rejected(env: Harness) -> None:
+    await env.set_up()
+    for target in ("https://lb.example.net/", "lb.example.net:443", "lb.example.net/path", "lb..example.net."):
+        with pytest.raises(Invalid, match="dnsName"):
+            await env.apply(alias("www", dns_name=target))
+    patch = {"status": {"provider": {"data": {"hostedZoneID": "/hostedzone/Z1"}}}}
+    with pytest.raises(Invalid, match="hostedZoneID"):
+        await env.client.patch_merge(ZONES, patch, namespace=TEAM, name="zone", subresource="status")
+
+
+async def test_objects_of_the_go_implementation_are_taken_over(env: Harness) -> None:
+    owners = {"live": "*", "terminating": "old"}
+    records = [a(owner, "192.0.2.1", name=name) for name, owner in owners.items()]
+    await env.set_up(*records, parameters={"zoneDeletionPolicy": "Delete"})
+    await env.stop_manager()
+    status = (await env.get(ZONE_UNITS, "zone"))["status"]
+    status["provider"] = {"state": {"hostedZoneID": env.zone.id, "callerReference": "dns-api:uid"}}
+    for entry in status["recordSets"]:
+        name = f"{owners[entry['recordSetName']]}.{DOMAIN}."
+        entry["provider"] = {"state": {"hostedZoneID": env.zone.id, "recordName": name, "recordType": "A"}}
+    patch = [{"op": "add", "path": "/status", "value": status}]
+    await env.client.patch_json(ZONE_UNITS, patch, namespace=TEAM, name="zone", subresource="status")
+    for ref, name in ((ZONES, "zone"), (ZONE_UNITS, "zone"), *((RECORD_SETS, each) for each in owners)):
+        core = f"dns.appthrust.io/{ref.kind.lower()}-finalizer"
+        metadata = {"finalizers": [core] if ref is ZONES else [core, f"route53.{core}"]}
+        await env.client.patch_merge(ref, {"metadata": metadata}, namespace=TEAM, name=name)
+    await env.delete(RECORD_SETS, "terminating")
+
+    await env.start_manager()
+    await env.apply(a("*", "192.0.2.2", name="live"))
+    await env.wait_until_programmed(RECORD_SETS, "live")
+    await env.wait_for_deletion(RECORD_SETS, "terminating")
+    assert [each["ResourceRecords"] for each in env.records().values()] == [[{"Value": "192.0.2.2"}]]
+    for ref, name in ((RECORD_SETS, "live"), (ZONES, "zone")):
+        await env.delete(ref, name)
+        await env.wait_for_deletion(ref, name)
+    assert not env.zones
