@@ -12,7 +12,12 @@ from contextlib import suppress
 _PORTS = range(12_000, 30_000)
 _MAX_RESERVATIONS = 100
 _reservations: deque[socket.socket] = deque()
-atexit.register(lambda: [each.close() for each in _reservations])
+
+
+@atexit.register
+def _release() -> None:
+    for each in _reservations:
+        each.close()
 
 
 def free_port() -> int:
