@@ -14,7 +14,8 @@ from controllers.api.record_withdrawal import (
     WITHDRAWAL_WARNING_THRESHOLD,
     address_label,
 )
-from controllers.apps.service.controller import HOSTNAMES_ANNOTATION, SERVICES
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.apps.source.service import SERVICES
 from kube.config import connect
 from tests.helm.lifecycle import load_balancer
 from tests.product.claim import PROVIDER, ZONE, claim, manifest, zone, zone_class
