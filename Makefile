@@ -15,7 +15,7 @@ LOCK := $(UV) pip compile --quiet pyproject.toml --all-extras --group build --gr
 	--no-annotate --custom-compile-command 'make lock' --output-file constraints.txt
 # Empty without a working toolchain: rustup puts a cargo on PATH even when it has none.
 CARGO_VERSION := $(word 2,$(shell cargo --version 2>/dev/null))
-NATIVE_SOURCES := $(shell find server/native -name target -prune -o \( -name '*.rs' -o -name 'Cargo.*' \) -print)
+NATIVE_SOURCES := server/_native.pyi $(shell find server/native -name target -prune -o \( -name '*.rs' -o -name 'Cargo.*' \) -print)
 HAS_NATIVE := compgen -G 'server/_native*.so' >/dev/null
 # Stamp files. Installing or upgrading Rust renames PRODUCT, which rebuilds the extension.
 PRODUCT := $(VENV)/.product$(CARGO_VERSION)

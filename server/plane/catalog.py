@@ -2,25 +2,30 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterable, Sequence
 from operator import add
 from pathlib import Path
 from typing import Final
 
-import dns.exception
-import dns.name
-import dns.rdatatype
+import structlog
 
-from server._native import BulkZone, BulkZoneBuilder, Tables
+from server._native import BulkZone, BulkZoneBuilder, Tables, read_records
 from server.answer.compose import NOT_AUTHORITATIVE, NOT_READY, ErrorResponse
 from server.answer.responder import META_TYPES
 from server.plane.index import NativeIndex
+from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone
 from zonemodel import rdtype
-from zonemodel.name import WireName
+from zonemodel.name import WireName, is_within
 from zonemodel.rrset import RRset
-from zonemodel.zonefile.reader import Location, ZoneFileError, ZoneReader, parse_origin
+from zonemodel.zonefile.reader import parse_entry
+
+log = structlog.get_logger(__name__)
+
+_SMALL_ZONE_NAMES: Final = 100
+"""If a zone of up to this size needs corrections, Python loads it, because its warnings have line numbers."""
 
 _BATCH_SIZE: Final = 10_000
 """Records per native call, which bounds how long the GIL is held."""
@@ -28,12 +33,7 @@ _BATCH_SIZE: Final = 10_000
 
 def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
     """Load a zone file natively, or return None if the Python parser is needed."""
-    try:
-        apex = None if origin is None else parse_origin(origin, Location(str(path), 1)).to_digestable()
-    except ZoneFileError:
-        return None
-    bulk = BulkZone.read(path, apex, _parse_rdata)
-    return None if bulk is None else Zone(NativeIndex(bulk))
+    return _to_zone(BulkZone.read(path, None if origin is None else os.fsencode(origin), parse_entry))
 
 
 def bulk_load_snapshot(
@@ -44,43 +44,45 @@ def bulk_load_snapshot(
     `read` parses the JSON lines that the native parser does not support, and may raise ValueError.
     """
     builder = BulkZoneBuilder(origin)
-    for rrset in synthesized:
-        builder.add_rrset(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
+    records = [(rrset.owner, rrset.rdtype, rrset.ttl_s, rdata) for rrset in synthesized for rdata in rrset.rdatas]
+    builder.add_records(records, synthesized=True)
     for page in pages:
         for rrset in map(read, builder.add_lines(page)):
             builder.add_rrset(rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas)
-    bulk = builder.finish()
-    return None if bulk is None else Zone(NativeIndex(bulk))
+    return _to_zone(builder.finish())
 
 
 def bulk_load_records(origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
     """Compile unordered records natively, or return None if the Python compiler is needed."""
     builder = BulkZoneBuilder(origin)
     for start in range(0, len(records), _BATCH_SIZE):
-        if not builder.add_records(records[start : start + _BATCH_SIZE]):
-            return None
-    bulk = builder.finish()
-    return None if bulk is None else Zone(NativeIndex(bulk))
+        builder.add_records(records[start : start + _BATCH_SIZE], synthesized=False)
+    return _to_zone(builder.finish())
 
 
-def _parse_rdata(rdtype: int, text: str, origin: bytes) -> bytes | None:
-    """Parse complex RDATA for the native parser. Return None if it is invalid or cannot be sorted natively."""
-    kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rdtype))
-    name = dns.name.from_wire(origin, 0)[0]
-    try:
-        (record,) = ZoneReader(f". 0 IN {kind}{text}\n", "", name, None).records()
-    except (ZoneFileError, ValueError, dns.exception.DNSException):
+def _to_zone(loaded: tuple[BulkZone, list[WireName]] | None) -> Zone | None:
+    if loaded is None:
         return None
-    has_names = rdtype in _TYPES_WITH_NAMES
-    return record.rdata if has_names or record.rdata == record.canonical else None
-
-
-_TYPES_WITH_NAMES = frozenset({2, 5, 6, 12, 15, 33})
-"""NS, CNAME, SOA, PTR, MX and SRV: the types that native code can canonicalize (RFC 4034 section 6.2)."""
+    bulk, corrected = loaded
+    index = NativeIndex(bulk)
+    if corrected:
+        if bulk.owner_count() <= _SMALL_ZONE_NAMES:
+            return None
+        outside = {owner for owner in corrected if not is_within(owner, index.origin)}
+        zone = format_name(index.origin)
+        if outside:
+            log.warning("Ignoring out-of-zone records.", zone=zone, names=len(outside), first=format_name(min(outside)))
+        if mixed := set(corrected) - outside:
+            log.warning(
+                "Using the lowest TTL of each RRset.", zone=zone, names=len(mixed), first=format_name(min(mixed))
+            )
+    return Zone(index)
 
 
 class NativeCatalog(Catalog):
     """A catalog that synchronously mirrors every change to native tables, for `threads` UDP workers."""
+
+    read_records = staticmethod(read_records)
 
     def __init__(
         self, payload_bytes: int, threads: int, *, minimal_responses: bool = False, rotate_addresses: bool = False

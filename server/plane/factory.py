@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from functools import cache
+from pathlib import Path
 from typing import Final
 
 import structlog
@@ -28,10 +29,17 @@ def make_plane(config: ServerConfig) -> PythonPlane:
 
 @cache
 def has_native() -> bool:
-    """Return whether the native extension can be imported, and warn once if not."""
+    """Return whether the native extension is built and up to date, and warn once if not."""
     try:
-        import server._native  # noqa: F401
+        from server import _native
     except ImportError as error:
         log.warning("Using the slower Python data plane because the native data plane is not built.", reason=str(error))
+        return False
+    library = Path(_native.__file__)
+    if getattr(_native, "STUBS", None) != library.with_name("_native.pyi").read_text(encoding="utf-8"):
+        log.warning(
+            "Using the slower Python data plane because the Rust extension is out of date; run `make setup` or reinstall.",
+            file=str(library),
+        )
         return False
     return True

@@ -23,7 +23,7 @@ from server.protocol.tsig import SignatureError, TsigVerifier, sign_request
 from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY
 from server.transfer.config import Peer
 from server.transfer.diff import ZoneDiff
-from server.transfer.message_reader import Message, read_message
+from server.transfer.message_reader import Message, RecordReader, read_message
 from server.transfer.message_writer import MessageBuilder
 from server.transfer.record import Record, is_newer, read_soa, soa_record, zone_serial
 from server.zone.index import ZoneIndex
@@ -165,6 +165,8 @@ class TransferParser:
                         f"the transfer contains the SOA record of another zone, {format_name(record.owner)}"
                     )
                 self._feed_soa(record)
+            elif self._records and self._result is None:  # The body of an AXFR.
+                self._records.append(record)
             else:
                 self._feed_data(record)
 
@@ -243,13 +245,13 @@ class ReplyStream:
         self._verifier = verifier
         self._remaining_bytes = _MAX_TRANSFER_BYTES
 
-    async def read(self) -> Message:
+    async def read(self, read_common: RecordReader) -> Message:
         """Read the next message. Raises PrimaryError."""
         try:
             async with asyncio.timeout(READ_TIMEOUT_S):
                 length = int.from_bytes(await self._reader.readexactly(2), "big")
                 octets = await self._reader.readexactly(length)
-            message = await asyncio.to_thread(read_message, octets)
+            message = await asyncio.to_thread(read_message, octets, read_common)
             if message.id_octets != self._message_id or not message.is_reply or message.opcode != QUERY:
                 raise PrimaryError("the response does not match the request")
             if self._verifier is not None:
@@ -318,6 +320,7 @@ class PrimaryClient:
     target: Peer
     sources: SourceAddresses
     keys: KeyStore
+    read_common: RecordReader
 
     async def refresh(
         self, apex: WireName, current: ZoneIndex | None, serial: int, *, has_expired: bool = False
@@ -349,7 +352,7 @@ class PrimaryClient:
 
     async def query_serial(self, apex: WireName) -> int:
         async with open_request(build_request(QUERY, apex, rdtype.SOA), self.target, self.sources, self.keys) as reply:
-            message = await reply.read()
+            message = await reply.read(self.read_common)
             reply.finish()
         soa_records = [record for record in message.answer if (record.owner, record.rdtype) == (apex, rdtype.SOA)]
         if len(soa_records) != 1 or not message.is_authoritative:
@@ -360,7 +363,7 @@ class PrimaryClient:
         parser = TransferParser(apex, current_serial)
         async with open_request(request, self.target, self.sources, self.keys) as reply:
             while parser.result is None:
-                message = await reply.read()
+                message = await reply.read(self.read_common)
                 try:
                     parser.feed(message.answer)
                 except SequenceError as error:

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import repeat
 from struct import Struct, error
 from typing import Final
 
 from server.protocol.rdata import read_name, read_rdata
 from server.transfer.record import Record
+from server.zone.catalog import Catalog
 from zonemodel import rdtype
 from zonemodel.name import WireName
 from zonemodel.records import MAX_TTL_S
+
+RecordReader = Callable[[bytes, int, int], tuple[list[tuple[WireName, int, int, bytes]], int]]
 
 _HEADER: Final = Struct("!2s2B4H")
 _FIXED: Final = Struct("!HHIH")
@@ -35,7 +40,7 @@ class Message:
     tsig_offset: int | None
 
 
-def read_message(packet: bytes) -> Message:
+def read_message(packet: bytes, read_common: RecordReader = Catalog.read_records) -> Message:
     """Parse a complete message. Raises ValueError if it is malformed."""
     try:
         id_octets, high, low, questions, answers, authorities, additionals = _HEADER.unpack_from(packet)
@@ -47,8 +52,8 @@ def read_message(packet: bytes) -> Message:
             name, position = read_name(packet, position, name_cache)
             question = WireName(name.lower()), *_read_type_and_class(packet, position)
             position += 4
-        answer, position = _read_records(packet, position, answers, name_cache)
-        authority, position = _read_records(packet, position, authorities, name_cache)
+        answer, position = _read_records(packet, position, answers, name_cache, read_common)
+        authority, position = _read_records(packet, position, authorities, name_cache, read_common)
         tsig_offset, position = _skip_additional(packet, position, additionals)
     except error as exc:
         raise ValueError("truncated message") from exc
@@ -67,11 +72,15 @@ def _read_type_and_class(packet: bytes, position: int) -> tuple[int, int]:
 
 
 def _read_records(
-    packet: bytes, position: int, count: int, name_cache: dict[int, bytes]
+    packet: bytes, position: int, count: int, name_cache: dict[int, bytes], read_common: RecordReader
 ) -> tuple[tuple[Record, ...], int]:
-    records = []
+    records: list[Record] = []
     end = len(packet)
-    for _ in range(count):
+    while True:
+        common, position = read_common(packet, position, count - len(records))
+        records += map(tuple.__new__, repeat(Record), common)  # Several times faster than the constructor.
+        if len(records) == count:
+            return tuple(records), position
         owner, position = read_name(packet, position, name_cache)
         rrtype, class_, ttl_s, size = _FIXED.unpack_from(packet, position)
         position += _FIXED.size
@@ -83,7 +92,6 @@ def _read_records(
         position += size
         ttl = ttl_s if ttl_s <= MAX_TTL_S else 0  # RFC 2181 section 8
         records.append(Record(WireName(owner.lower()), rrtype, ttl, rdata))
-    return tuple(records), position
 
 
 def _skip_additional(packet: bytes, position: int, count: int) -> tuple[int | None, int]:

@@ -96,12 +96,12 @@ class StoredZone:
     refreshed_s: float
 
 
-def load_stored_zone(apex: WireName, storage: TransferStorage) -> StoredZone | None:
+def load_stored_zone(apex: WireName, storage: TransferStorage, catalog: Catalog) -> StoredZone | None:
     """Load a stored zone and replay its journal. Return None if there is none; raise ValueError if it is invalid."""
     copy = storage.read_copy(apex)
     if copy is None:
         return None
-    index = _build_index(apex, copy.records)
+    index = (catalog.load_records(apex, copy.records) or compile_axfr(apex, copy.records)).index
     if zone_fingerprint(index) != copy.fingerprint:
         raise ValueError("the stored zone does not match its fingerprint")
     diffs = _diffs_since_copy(storage.read_journal(apex), zone_serial(index), copy.fingerprint)
@@ -160,7 +160,8 @@ class Secondary:
         self.apex: WireName = config.origin
         self._context = context
         self._primaries = [
-            PrimaryClient(target, context.sources, context.keys) for target in dict.fromkeys(config.primaries)
+            PrimaryClient(target, context.sources, context.keys, context.catalog.read_records)
+            for target in dict.fromkeys(config.primaries)
         ]
         self._zone: Zone | None = None
         self._refreshed_s = 0.0
@@ -187,7 +188,7 @@ class Secondary:
         if self._context.storage is None:
             return
         try:
-            stored = await asyncio.to_thread(load_stored_zone, self.apex, self._context.storage)
+            stored = await asyncio.to_thread(load_stored_zone, self.apex, self._context.storage, self._context.catalog)
         except (OSError, ValueError) as error:
             log.warning("Ignoring invalid stored zone.", zone=format_name(self.apex), reason=str(error))
             return

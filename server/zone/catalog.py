@@ -93,6 +93,13 @@ class Catalog:
     def load_records(self, origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
         """Load (owner, type, TTL, RDATA) records with native code, or return None to use the Python loader."""
 
+    @staticmethod
+    def read_records(
+        _packet: bytes, position: int, _count: int, /
+    ) -> tuple[list[tuple[WireName, int, int, bytes]], int]:
+        """Return the leading records of a message section that native code can parse, and the position after them."""
+        return [], position
+
     def prepare(self, zone: Zone) -> None:
         """Do the expensive part of `replace` in advance. Thread-safe."""
 

@@ -317,22 +317,12 @@ def test_catalog_answers_from_bulk_loaded_zone(tmp_path: Path) -> None:
         assert reply == reference.native.answer(packet, "192.0.2.1", False)
 
 
-def supported_subset(zone: ZoneData) -> ZoneData:
-    """Remove the RRsets that native loading does not support."""
-    sets = (
-        rrset
-        for rrset in zone.rrsets
-        if rrset.rdtype not in {zone_strategy.DNAME, 65280} and b"\x01*" not in rrset.owner[1:]
-    )
-    return ZoneData(zone.origin, tuple(sets))
-
-
 @settings(
     deadline=None,
     max_examples=effort(75, full=300),
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-@given(zone_strategy.zones.map(supported_subset), st.lists(zone_strategy.rrsets(), max_size=4))
+@given(zone_strategy.zones, st.lists(zone_strategy.rrsets(), max_size=4))
 def test_delegations_cnames_and_wildcards_compile_as_in_python(
     tmp_path: Path, zone: ZoneData, edits: list[RRset]
 ) -> None:
@@ -372,17 +362,14 @@ def test_bulk_load_matches_python_for_shuffled_axfr_records(zone: ZoneData, orde
     records = [soa_record(index), *zone_records(index)]
     order.shuffle(records)
     actual = bulk_load_records(zone.origin, records)
-    if actual is None:
-        assert len(supported_subset(zone).rrsets) < len(zone.rrsets)
-    else:
-        assert_same_zone(actual, compile_axfr(zone.origin, records))
+    assert actual is not None
+    assert_same_zone(actual, compile_axfr(zone.origin, records))
 
 
-def test_bulk_load_falls_back_on_unsupported_or_invalid_records() -> None:
+def test_bulk_load_falls_back_on_invalid_records() -> None:
     apex = to_wire("z.test")
     soa = zone_strategy.soa(1).rdatas[0]
     for record in (
-        (apex, 46, 300, bytes(30)),
         (to_wire("elsewhere.test"), 1, 300, bytes(4)),
         (apex, 6, 300, soa + b"x"),
     ):
@@ -394,7 +381,7 @@ def test_bulk_load_falls_back_on_unsupported_or_invalid_records() -> None:
     max_examples=effort(15, full=60),
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-@given(zone_strategy.zones.map(supported_subset), st.lists(zone_strategy.rrsets(), max_size=4))
+@given(zone_strategy.zones, st.lists(zone_strategy.rrsets(), max_size=4))
 def test_bulk_loaded_and_python_compiled_zones_give_same_responses(
     tmp_path: Path, zone: ZoneData, edits: list[RRset]
 ) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import astuple, dataclass, replace
 from pathlib import Path
 from typing import Final, cast
 
@@ -160,6 +160,10 @@ def read_file(path: Path, name: str, location: Location | None = None) -> str:
         data = path.read_bytes()
     except OSError as error:
         raise where.error(f"cannot read {name}: {error.strerror or error}") from error
+    return _decode(data)
+
+
+def _decode(data: bytes) -> str:
     text = data.decode("utf-8-sig", "surrogateescape")
     return _RAW_OCTET.sub(lambda match: f"\\{ord(match[1]) & 0xFF}" if match[1] else match[0], text)
 
@@ -357,6 +361,15 @@ class ZoneReader:
         if isinstance(rdata, SOA):
             self._ttl.soa_minimum_s = min(rdata.minimum, MAX_TTL_S)
         return rdata
+
+
+def parse_entry(
+    entry: bytes, origin: bytes | None, ttls: tuple[int | None, ...]
+) -> tuple[list[tuple[WireName, int, int, bytes]], tuple[int | None, ...]]:
+    """Parse one entry for the native parser. Return its records and the new default TTLs, or raise ZoneFileError."""
+    state = _TtlState(*ttls)
+    reader = ZoneReader(_decode(entry), "", dns.name.from_wire(origin, 0)[0] if origin else None, None, ttl=state)
+    return [(each.owner, each.rdtype, each.ttl_s, each.rdata) for each in reader.records()], astuple(state)
 
 
 def _parse_ttl(text: str, location: Location) -> int:

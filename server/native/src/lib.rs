@@ -1,9 +1,8 @@
 //! The name server's native data plane, built as the Python extension `server._native`.
 //!
-//! `zonefile` parses records, `compile` groups them into RRsets, `table` stores those and `query` assembles responses
-//! from them. `ffi` contains the Python bindings.
+//! `zonefile` parses records, `table` groups and stores them as RRsets, and `query` assembles responses from those.
+//! `ffi` contains the Python bindings.
 
-mod compile;
 mod ffi;
 mod name;
 mod query;
@@ -15,9 +14,13 @@ mod zonefile;
 #[pyo3::pymodule]
 mod _native {
     #[pymodule_export]
-    use crate::ffi::bulk::{BulkZone, BulkZoneBuilder};
+    use crate::ffi::bulk::{read_records, BulkZone, BulkZoneBuilder};
     #[pymodule_export]
     use crate::ffi::serve::{Limiter, Tables, Worker};
     #[pymodule_export]
     use crate::ffi::transfer::MessageWriter;
+
+    /// The type stubs at build time, which Python uses to detect an outdated build.
+    #[pymodule_export]
+    const STUBS: &str = include_str!("../../_native.pyi");
 }

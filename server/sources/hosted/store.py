@@ -99,8 +99,8 @@ class SnapshotStore:
         """Compile a snapshot, reusing the previous version if possible. Raises ValueError if it is invalid."""
         if previous is None or not same_synthesized_rrsets(previous.content.header, content.header):
             if sum(len(lines) for lines in content.pages.values()) <= _MAX_INLINE_LINES:
-                return _compile_full(content)
-            return await asyncio.to_thread(self._compile_large, content)
+                return self._compile_full(content)
+            return await asyncio.to_thread(self._compile_full, content)
         if previous.content.digest == content.digest and previous.content.header == content.header:
             return previous.zone
         diff = diff_lines(previous.content, content)
@@ -110,25 +110,18 @@ class SnapshotStore:
             changed = _apply_diff(previous.zone, content.header, diff)
         return recompile(previous.zone, *changed)
 
-    def _compile_large(self, content: SnapshotContent) -> Zone:
+    def _compile_full(self, content: SnapshotContent) -> Zone:
         """Compile a full zone, using native code if it is available."""
-        zone = self._compile_native(content) or _compile_full(content)
-        self._catalog.prepare(zone)
-        return zone
-
-    def _compile_native(self, content: SnapshotContent) -> Zone | None:
         domain = content.header.domain
         synthesized = content.header.rrsets().values()
-        return self._catalog.load_snapshot(
+        zone = self._catalog.load_snapshot(
             to_wire(domain),
             synthesized,
             (page.text for page in content.pages.values()),
             lambda line: parse_line(line, domain),
-        )
-
-
-def _compile_full(content: SnapshotContent) -> Zone:
-    return compile_zone(validate_zone(content.zone_data()))
+        ) or compile_zone(validate_zone(content.zone_data()))
+        self._catalog.prepare(zone)
+        return zone
 
 
 def _apply_diff(zone: Zone, header: SnapshotHeader, diff: LineDiff) -> tuple[ZoneIndex, ZoneChanges]:

@@ -20,6 +20,7 @@ from server.transfer.history import ZoneHistory
 from server.transfer.journal import MAX_JOURNAL_BYTES, TransferStorage
 from server.transfer.record import zone_serial
 from server.transfer.secondary import load_stored_zone
+from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from tests.effort import effort
 from tests.server.async_server import ANY_PORT, run_server, wait_until
@@ -155,7 +156,7 @@ def test_stored_zone_and_journal_restore_latest_version(tmp_path: Path) -> None:
     history = ZoneHistory.load(version(1, 1, 2), storage, keeps_copy=True)
     history.save()
     apply_versions(history, version(2, 1), version(3, 1, 5))
-    stored = load_stored_zone(APEX, storage)
+    stored = load_stored_zone(APEX, storage, Catalog())
     assert stored is not None
     assert zone_serial(stored.zone.index) == 3
     assert stored.zone.index.sets == version(3, 1, 5).sets
@@ -163,7 +164,7 @@ def test_stored_zone_and_journal_restore_latest_version(tmp_path: Path) -> None:
     assert serials(reloaded) == [1, 2]
     reloaded.save()
     apply_versions(reloaded, version(4))
-    last = load_stored_zone(APEX, storage)
+    last = load_stored_zone(APEX, storage, Catalog())
     assert last is not None
     assert last.zone.index.sets == version(4).sets
 
@@ -175,7 +176,7 @@ def test_stored_zone_is_rewritten_when_journal_drops_needed_entries(tmp_path: Pa
     for serial in range(2, 200):
         apply_versions(history, version(serial, serial % 7, size=20_000))
         if serial % 20 == 0:
-            stored = load_stored_zone(APEX, storage)
+            stored = load_stored_zone(APEX, storage, Catalog())
             assert stored is not None
             assert zone_serial(stored.zone.index) == serial
 
@@ -188,7 +189,7 @@ def test_corrupt_stored_zone_is_ignored(tmp_path: Path) -> None:
     octets = file.read_bytes()
     for broken in (octets[:-1], octets[:40], b"", octets[:-30] + b"x" + octets[-29:]):
         file.write_bytes(broken)
-        assert load_stored_zone(APEX, storage) is None
+        assert load_stored_zone(APEX, storage, Catalog()) is None
 
 
 def test_refresh_time_is_persisted(tmp_path: Path) -> None:
@@ -196,11 +197,11 @@ def test_refresh_time_is_persisted(tmp_path: Path) -> None:
     storage.record_refresh(APEX, 5.0)  # No-op, because the zone is not stored yet.
     ZoneHistory.load(version(1, 1), storage, keeps_copy=True).save()
     storage.record_refresh(APEX, 1_700_000_000.0)
-    stored = load_stored_zone(APEX, storage)
+    stored = load_stored_zone(APEX, storage, Catalog())
     assert stored is not None
     assert stored.refreshed_s == 1_700_000_000.0
     storage.delete(APEX)
-    assert load_stored_zone(APEX, storage) is None
+    assert load_stored_zone(APEX, storage, Catalog()) is None
 
 
 def test_storage_directory_is_locked_by_one_server(tmp_path: Path) -> None:

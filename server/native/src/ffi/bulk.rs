@@ -8,13 +8,13 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyTuple};
 
-use crate::compile::{self, snapshot};
 use crate::ffi::catch_panic;
 use crate::name::is_within;
+use crate::table::builder::ZoneBuilder;
 use crate::table::nodes::{put_rrset, Node, RRset};
 use crate::table::rcu::lock;
 use crate::table::zone::{Editor, Zone};
-use crate::zonefile::{is_supported_type, Record};
+use crate::zonefile::{self, message, snapshot, OwnedRecord, Record, SYNTHESIZED};
 
 /// An immutable version of a zone in native memory.
 #[pyclass(frozen)]
@@ -26,22 +26,52 @@ type NodeRRsets<'py> = Vec<(u16, u32, Bound<'py, PyTuple>)>;
 /// (owner, type, TTL, RDATA)
 pub type RecordTuple<'py> = (Bound<'py, PyBytes>, u16, u32, Bound<'py, PyBytes>);
 
+/// A zone, and the owners whose records were corrected.
+type Loaded = (BulkZone, Vec<Vec<u8>>);
+
+fn finish(builder: ZoneBuilder, origin: Option<Vec<u8>>) -> Option<Loaded> {
+    builder.finish(origin).map(|(zone, corrected)| (BulkZone(zone.into()), corrected))
+}
+
+/// Reads up to `count` records of a message, stopping at an uncommon one. Also returns the next position.
+#[pyfunction]
+pub fn read_records<'py>(
+    py: Python<'py>,
+    packet: &[u8],
+    mut pos: usize,
+    count: usize,
+) -> PyResult<(Vec<RecordTuple<'py>>, usize)> {
+    catch_panic(|| {
+        let mut record = OwnedRecord::default();
+        let records = (0..count).map_while(|_| {
+            pos = message::read_record(packet, pos, &mut record)?;
+            Some((PyBytes::new(py, &record.0), record.1, record.2, PyBytes::new(py, &record.3)))
+        });
+        Ok((records.collect(), pos))
+    })
+}
+
 #[pymethods]
 impl BulkZone {
     /// Loads a zone file, or returns `None` if Python must parse it.
     ///
-    /// `parse_rdata(type, text, origin)` handles complex RDATA and can return `None` to abort.
+    /// `parse_entry` is the `zonefile::Fallback`, and raises an exception to abort.
     #[staticmethod]
-    fn read(py: Python<'_>, path: PathBuf, origin: Option<Vec<u8>>, parse_rdata: Py<PyAny>) -> Option<Self> {
-        let mut callback = |rdtype: u16, text: &str, origin: &[u8]| {
-            Python::attach(|py| {
-                let data = parse_rdata.call1(py, (rdtype, text, PyBytes::new(py, origin))).ok()?;
-                data.extract::<Option<Vec<u8>>>(py).ok()?
-            })
+    fn read(py: Python<'_>, path: PathBuf, origin: Option<&[u8]>, parse_entry: Py<PyAny>) -> Option<Loaded> {
+        let origin = match origin {
+            Some(text) => Some(zonefile::parse_origin(text)?),
+            None => None,
+        };
+        let fallback = move |entry: &[u8], origin: Option<&[u8]>, ttls| {
+            Python::attach(|py| parse_entry.call1(py, (entry, origin, ttls)).ok()?.extract(py).ok())
+        };
+        let read = || {
+            let mut builder = ZoneBuilder::new();
+            zonefile::read(&path, origin.clone(), &fallback, |record| builder.add(record))?;
+            finish(builder, origin)
         };
         // After a panic, fall back to the Python parser.
-        let read = || py.detach(|| compile::read(&path, origin, &mut callback));
-        panic::catch_unwind(AssertUnwindSafe(read)).ok().flatten().map(|zone| BulkZone(zone.into()))
+        panic::catch_unwind(AssertUnwindSafe(|| py.detach(read))).ok().flatten()
     }
 
     #[getter]
@@ -112,42 +142,36 @@ impl BulkZone {
 #[pyclass(frozen)]
 pub struct BulkZoneBuilder {
     origin: Vec<u8>,
-    builder: Mutex<Option<(compile::ZoneBuilder, u32)>>,
+    builder: Mutex<Option<(ZoneBuilder, u32)>>,
 }
 
 #[pymethods]
 impl BulkZoneBuilder {
     #[new]
     fn new(origin: Vec<u8>) -> PyResult<Self> {
-        catch_panic(|| Ok(BulkZoneBuilder { origin, builder: Mutex::new(Some((compile::ZoneBuilder::new(), 0))) }))
+        catch_panic(|| Ok(BulkZoneBuilder { origin, builder: Mutex::new(Some((ZoneBuilder::new(), 0))) }))
     }
 
     /// Adds RRsets from snapshot JSON lines. Returns the lines that Python must parse.
-    fn add_lines<'py>(&self, py: Python<'py>, text: &[u8]) -> Vec<Bound<'py, PyBytes>> {
-        let mut rrset = snapshot::RRset::default();
-        let mut needs_python = |line: &&[u8]| {
-            let is_simple = rrset.read(line, &self.origin).is_some();
-            if is_simple {
-                self.add(&rrset.owner, rrset.rdtype, rrset.ttl_s, rrset.rdatas.iter().map(Vec::as_slice));
-            }
-            !is_simple
+    fn add_lines<'a>(&self, py: Python<'_>, text: &'a [u8]) -> Vec<&'a [u8]> {
+        let needs_python = |line: &&[u8]| {
+            let Some((owner, rdtype, ttl_s, rdatas)) = snapshot::read_line(line, &self.origin) else {
+                return !line.is_empty();
+            };
+            self.add(&owner, rdtype, ttl_s, rdatas.iter().map(Vec::as_slice));
+            false
         };
-        self.catch_panic(|| {
-            let lines = text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-            lines.filter(|line| needs_python(line)).map(|line| PyBytes::new(py, line)).collect()
-        })
+        self.catch_panic(|| py.detach(|| text.split(|byte| *byte == b'\n').filter(needs_python).collect()))
     }
 
-    /// Adds records in any order. Returns false if a type is unsupported.
-    fn add_records(&self, records: Vec<RecordTuple<'_>>) -> bool {
+    /// Adds records in any order.
+    fn add_records(&self, records: Vec<RecordTuple<'_>>, synthesized: bool) {
+        let rrset_id = if synthesized { SYNTHESIZED } else { 0 };
         self.catch_panic(|| {
-            let mut builder = lock(&self.builder);
-            let Some((builder, _)) = &mut *builder else { return false };
-            records.iter().all(|(owner, rdtype, ttl_s, rdata)| {
-                let (owner, rdata) = (owner.as_bytes(), rdata.as_bytes());
-                builder.add(&Record { owner, rdtype: *rdtype, ttl_s: *ttl_s, rdata, rrset_id: 0 });
-                is_supported_type(*rdtype)
-            })
+            let Some((builder, _)) = &mut *lock(&self.builder) else { return };
+            for (owner, rdtype, ttl_s, rdata) in records {
+                builder.add(&Record { owner: owner.as_bytes(), rdtype, ttl_s, rdata: rdata.as_bytes(), rrset_id });
+            }
         })
     }
 
@@ -156,10 +180,10 @@ impl BulkZoneBuilder {
     }
 
     /// Compiles the zone, or returns `None` if Python must.
-    fn finish(&self, py: Python<'_>) -> Option<BulkZone> {
+    fn finish(&self, py: Python<'_>) -> Option<Loaded> {
         let (builder, _) = lock(&self.builder).take()?;
         let origin = self.origin.clone();
-        self.catch_panic(|| py.detach(|| builder.finish(Some(origin)))).map(|zone| BulkZone(zone.into()))
+        self.catch_panic(|| py.detach(|| finish(builder, Some(origin))))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The zone store, immutable once published except for its counters. See docs/development/zone-store.md.
 #![forbid(unsafe_code)]
 
+pub mod builder;
 mod chain;
 pub mod nodes;
 pub mod rcu;

@@ -1,97 +1,152 @@
-//! Character classes, entry boundaries and token parsers for zone files.
+//! Tokenizing of zone file entries, and parsers for single tokens.
 
-use std::net::Ipv4Addr;
 use std::str::FromStr;
+
+use crate::name::MAX_NAME_LEN;
 
 /// Maximum TTL (RFC 2181 section 8).
 pub const MAX_TTL_S: u32 = (1 << 31) - 1;
 
-/// Returns whether the byte is a literal character in an unquoted token.
-pub fn is_token_byte(byte: u8) -> bool {
-    matches!(byte, b'!'..=b'~') && !matches!(byte, b'"' | b'(' | b')' | b';' | b'\\')
-}
+/// The bytes that interrupt an unquoted token.
+static IS_SPECIAL: [bool; 256] = {
+    let (mut table, mut byte) = ([false; 256], 0);
+    while byte < table.len() {
+        table[byte] = matches!(byte as u8, b' ' | b'\t' | b'\r' | b'\n' | b'"' | b'(' | b')' | b';' | b'\\');
+        byte += 1;
+    }
+    table
+};
 
-/// Returns whether the byte is printable and does not start an escape.
-pub fn is_quotable(byte: u8) -> bool {
-    matches!(byte, b' '..=b'~') && byte != b'\\'
-}
-
-/// Returns whether the byte is a control character other than tab.
-pub fn is_control(byte: u8) -> bool {
-    byte < b' ' && byte != b'\t' || byte == 0x7F
-}
-
-/// Returns whether `text[from..end]` contains only whitespace and an optional comment.
-pub fn is_line_complete(text: &[u8], from: usize, end: usize) -> bool {
-    let rest = &text[from.min(end)..end];
-    rest.iter().find(|byte| !matches!(byte, b' ' | b'\t')).is_none_or(|byte| *byte == b';')
-}
-
-/// Returns the offset after the newline at `end`, capped at the text length.
-pub fn after_line_end(text: &[u8], end: usize) -> usize {
-    (end + 1).min(text.len())
-}
-
-/// Finds the end of an entry with parentheses, quotes or escapes. Returns `None` if it is malformed.
-pub fn entry_end(text: &[u8]) -> Option<usize> {
-    let (mut depth, mut quoted, mut pos) = (0usize, false, 0);
-    while let Some(byte) = text.get(pos) {
-        match byte {
-            b'\\' => pos += 1,
-            b'"' => quoted = !quoted,
-            b'\n' if quoted => return None,
-            _ if quoted => (),
+/// Splits the first entry into tokens, which keep their quotes and escapes. `key="value"` is one token.
+///
+/// Returns the length of the entry including its newline, or `None` if it is incomplete or malformed.
+pub fn split_entry<'a>(text: &'a [u8], tokens: &mut Vec<&'a [u8]>) -> Option<usize> {
+    let (mut pos, mut depth) = (0, 0usize);
+    tokens.clear();
+    loop {
+        match text.get(pos)? {
+            b'\n' if depth == 0 => return Some(pos + 1),
+            b'\r' if text.get(pos + 1) != Some(&b'\n') => return None,
+            b' ' | b'\t' | b'\r' | b'\n' => (),
+            b'(' if pos == 0 => return None,
             b'(' => depth += 1,
             b')' => depth = depth.checked_sub(1)?,
-            b';' => {
-                pos += text[pos..].iter().position(|byte| *byte == b'\n').unwrap_or(text.len() - pos);
-                continue;
+            b';' => pos += text[pos + 1..].iter().position(|byte| matches!(byte, b'\r' | b'\n'))?,
+            _ => {
+                let length = token_length(&text[pos..])?;
+                tokens.push(&text[pos..pos + length]);
+                pos += length - 1;
             }
-            b'\n' if depth == 0 => return Some(pos),
-            _ if is_control(*byte) && *byte != b'\n' => return None,
+        }
+        pos += 1;
+    }
+}
+
+fn token_length(text: &[u8]) -> Option<usize> {
+    let (mut pos, mut quoted) = (0, false);
+    loop {
+        pos += text[pos..].iter().position(|byte| IS_SPECIAL[usize::from(*byte)])?;
+        match text[pos] {
+            b'\\' if matches!(text.get(pos + 1)?, b'\r' | b'\n') => return None,
+            b'\\' => pos += 1,
+            b'"' if quoted => return Some(pos + 1),
+            b'"' => quoted = true,
+            _ if !quoted => return Some(pos),
+            b'\r' | b'\n' => return None,
             _ => (),
         }
         pos += 1;
     }
-    Some(text.len())
+}
+
+/// Decodes the text after a backslash. Returns the byte and the remaining text.
+fn unescape(text: &[u8]) -> Option<(u8, &[u8])> {
+    match text.split_first()? {
+        (b'0'..=b'9', _) => Some((parse_number(text.get(..3)?)?, &text[3..])),
+        (byte, rest) => byte.is_ascii().then_some((*byte, rest)),
+    }
+}
+
+pub fn unquote(token: &[u8]) -> &[u8] {
+    match token {
+        [b'"', inside @ .., b'"'] => inside,
+        _ => token,
+    }
+}
+
+/// Appends a string without its quotes and escapes.
+pub fn put_string(token: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    let mut text = unquote(token);
+    while let Some(pos) = text.iter().position(|byte| matches!(byte, b'\\' | b'"')) {
+        let (byte, rest) = unescape(text[pos..].strip_prefix(b"\\")?)?;
+        out.extend_from_slice(&text[..pos]);
+        out.push(byte);
+        text = rest;
+    }
+    out.extend_from_slice(text);
+    Some(())
+}
+
+/// Appends a name in wire format, preserving case.
+pub fn put_name(mut text: &[u8], origin: Option<&[u8]>, out: &mut Vec<u8>) -> Option<()> {
+    let start = out.len();
+    let mut is_absolute = text == b".";
+    if is_absolute || text == b"@" {
+        text = b"";
+    }
+    while !text.is_empty() {
+        let length_at = out.len();
+        out.push(0);
+        is_absolute = loop {
+            let Some((&(mut byte), rest)) = text.split_first() else { break false };
+            text = rest;
+            match byte {
+                b'.' => break true,
+                b'\\' => (byte, text) = unescape(text)?,
+                b'"' | 0x80.. => return None,
+                _ => (),
+            }
+            out.push(byte);
+        };
+        out[length_at] = u8::try_from(out.len() - length_at - 1).ok().filter(|length| (1..64).contains(length))?;
+    }
+    out.extend_from_slice(if is_absolute { &[0] } else { origin? });
+    (out.len() - start <= MAX_NAME_LEN).then_some(())
 }
 
 /// Parses a TTL in seconds or with units, such as `1h30m`.
 pub fn parse_ttl(token: &[u8]) -> Option<u32> {
-    let (mut total, mut number, mut has_digits, mut has_unit) = (0u64, 0u64, false, false);
-    for byte in token {
-        if byte.is_ascii_digit() {
-            number = number.checked_mul(10)?.checked_add(u64::from(byte - b'0'))?;
-            has_digits = true;
-            continue;
-        }
-        let unit_s = match byte.to_ascii_lowercase() {
-            b'w' => 604_800,
-            b'd' => 86_400,
-            b'h' => 3_600,
-            b'm' => 60,
-            b's' => 1,
-            _ => return None,
-        };
-        if !has_digits {
-            return None;
-        }
-        total = total.checked_add(number.checked_mul(unit_s)?)?;
-        (number, has_digits, has_unit) = (0, false, true);
-    }
-    if has_digits == has_unit {
-        return None; // Empty, or a trailing number without a unit, as in `1h30`.
-    }
-    u32::try_from(total + number).ok().filter(|seconds| *seconds <= MAX_TTL_S)
+    let add_part = |total: u32, part: &[u8]| {
+        let (unit, digits) = part.split_last()?;
+        let unit = b"smhdw".iter().position(|each| each.eq_ignore_ascii_case(unit))?;
+        total.checked_add(parse_number::<u32>(digits)?.checked_mul([1, 60, 3_600, 86_400, 604_800][unit])?)
+    };
+    let with_units = || token.split_inclusive(u8::is_ascii_alphabetic).try_fold(0, add_part);
+    parse_number(token).or_else(with_units).filter(|seconds| *seconds <= MAX_TTL_S)
 }
 
-pub fn parse_u16(token: &[u8]) -> Option<u16> {
-    token.iter().all(u8::is_ascii_digit).then_some(())?;
+/// Parses a Unix time or `YYYYMMDDHHmmSS` (RFC 4034 section 3.2).
+pub fn parse_time(token: &[u8]) -> Option<u32> {
+    if token.len() != 14 {
+        return parse_number(token);
+    }
+    let field = |pos: usize, limit: usize| parse_number(&token[pos..pos + 2]).filter(|value: &usize| *value < limit);
+    let year = parse_number::<usize>(&token[..4]).filter(|year| (1970..2100).contains(year))?;
+    let months = [31, 28 + usize::from(year % 4 == 0), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let month = field(4, 13)?.checked_sub(1)?;
+    let day = field(6, months[month] + 1)?.checked_sub(1)?;
+    let days = (year - 1970) * 365 + (year - 1969) / 4 + months[..month].iter().sum::<usize>() + day;
+    (((days * 24 + field(8, 24)?) * 60 + field(10, 60)?) * 60 + field(12, 60)?).try_into().ok()
+}
+
+pub fn parse_number<T: TryFrom<u64>>(token: &[u8]) -> Option<T> {
+    (1..=10).contains(&token.len()).then_some(())?;
+    let add_digit = |number: u64, byte: &u8| byte.is_ascii_digit().then(|| number * 10 + u64::from(byte - b'0'));
+    token.iter().try_fold(0, add_digit)?.try_into().ok()
+}
+
+pub fn parse<T: FromStr>(token: &[u8]) -> Option<T> {
     std::str::from_utf8(token).ok()?.parse().ok()
-}
-
-pub fn parse_ipv4(token: &[u8]) -> Option<[u8; 4]> {
-    Some(Ipv4Addr::from_str(std::str::from_utf8(token).ok()?).ok()?.octets())
 }
 
 #[cfg(test)]

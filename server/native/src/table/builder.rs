@@ -8,7 +8,7 @@ use crate::name::{hash, is_within, leading_name};
 use crate::record::{canonical, CNAME, DNAME, NSEC, NSEC3PARAM, RRSIG, SOA};
 use crate::table::nodes::{put_rrset, u16_at, u32_at, Node};
 use crate::table::zone::{Editor, Zone};
-use crate::zonefile::Record;
+use crate::zonefile::{Record, SYNTHESIZED};
 
 const PARTITION_BITS: u32 = 6;
 /// The largest RDATA that fits in a response to any question. Must match the limit in `zonemodel.rrset`.
@@ -71,10 +71,12 @@ impl ZoneBuilder {
     }
 
     /// Builds the zone, or returns `None` if Python must report a problem. `origin` must match the SOA owner.
-    pub fn finish(self, origin: Option<Vec<u8>>) -> Option<Zone> {
+    ///
+    /// Also returns the owners that were skipped as out of zone, or that had several TTLs in one RRset.
+    pub fn finish(self, origin: Option<Vec<u8>>) -> Option<(Zone, Vec<Vec<u8>>)> {
         let apex = self.apex.filter(|apex| !self.is_invalid && origin.is_none_or(|origin| origin == *apex))?;
         let mut editor = Editor::new(Zone::new(&apex, self.owners));
-        let (mut data, mut dnames) = (Vec::new(), Vec::new());
+        let (mut data, mut dnames, mut corrected) = (Vec::new(), Vec::new(), Vec::new());
         for mut partition in self.partitions {
             partition.keys.sort_unstable();
             let mut records = Vec::new();
@@ -86,21 +88,35 @@ impl ZoneBuilder {
                     data.clear();
                     records.chunk_by_mut(|a, b| a.rdtype == b.rdtype).try_for_each(|set| merge(set, &mut data))?;
                     let node = Node { name: records[0].owner, children: 0, data: &data };
-                    is_valid(node, &apex).then(|| editor.append((keys[0] >> 32) as u32, node))?;
+                    is_valid(node).then_some(())?;
+                    let is_in_zone = is_within(node.name, &apex);
+                    if is_in_zone {
+                        editor.append((keys[0] >> 32) as u32, node);
+                    }
+                    let has_uniform_ttls = records.is_sorted_by(|a, b| {
+                        (a.rdtype, a.rrset_id) != (b.rdtype, b.rrset_id) || a.ttl_s == b.ttl_s || a.rdtype == RRSIG
+                    });
+                    corrected.extend((!is_in_zone || !has_uniform_ttls).then(|| node.name.to_vec()));
                     dnames.extend(node.has(DNAME).then(|| node.name.to_vec()));
                 }
             }
         }
         let zone = editor.finish();
-        dnames.iter().filter_map(|name| zone.nodes.get(name)).all(|node| node.children == 0).then_some(zone)
+        dnames
+            .iter()
+            .filter_map(|name| zone.nodes.get(name))
+            .all(|node| node.children == 0)
+            .then_some((zone, corrected))
     }
 }
 
-/// Sorts, deduplicates and encodes an RRset. Returns `None` if its TTLs differ or it was declared twice.
+/// Sorts, deduplicates and encodes an RRset. Returns `None` if it was declared twice.
 fn merge<'a>(records: &mut [Record<'a>], data: &mut Vec<u8>) -> Option<()> {
+    let replaced = records.iter().position(|record| record.rrset_id != SYNTHESIZED).unwrap_or(0);
+    let records = &mut records[replaced..];
     let Record { rdtype, rrset_id, .. } = records[0];
     let ttl_s = records.iter().map(|record| record.ttl_s).min()?;
-    if records.iter().any(|record| record.rrset_id != rrset_id || (record.ttl_s != ttl_s && rdtype != RRSIG)) {
+    if records.iter().any(|record| record.rrset_id != rrset_id) {
         return None;
     }
     // Snapshot RRsets are sorted case-sensitively.
@@ -110,10 +126,9 @@ fn merge<'a>(records: &mut [Record<'a>], data: &mut Vec<u8>) -> Option<()> {
     put_rrset(data, rdtype, ttl_s, records.chunk_by(|a, b| key(a) == key(b)).map(|same| same[0].rdata))
 }
 
-fn is_valid(node: Node<'_>, apex: &[u8]) -> bool {
+fn is_valid(node: Node<'_>) -> bool {
     let has_few_iterations = |rdata: &[u8]| rdata.len() > 4 && u16_at(rdata, 2) <= MAX_NSEC3_ITERATIONS;
-    is_within(node.name, apex)
-        && !node.name.iter().any(u8::is_ascii_uppercase)
+    !node.name.iter().any(u8::is_ascii_uppercase)
         && (!node.has(CNAME) || node.rrsets().all(|rrset| matches!(rrset.rdtype, CNAME | RRSIG | NSEC)))
         && node.rrsets().all(|rrset| match rrset.rdtype {
             SOA | CNAME | DNAME => rrset.rdatas().count() == 1,
