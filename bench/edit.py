@@ -1,7 +1,8 @@
-"""Latency from the return of `kubectl apply` until the change appears in DNS responses."""
+"""Latency from an API write until the change appears in DNS responses, and how it depends on the size of the zone."""
 
 from __future__ import annotations
 
+import asyncio
 import json
 import random
 import shutil
@@ -9,7 +10,8 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Final
 
@@ -18,15 +20,66 @@ import dns.rdatatype
 
 from bench.report import Measurement, median, percentile
 from bench.standalone_process import StandaloneProcess, run_standalone
-from bench.workload import domain, record_set, run_workload
+from bench.workload import NAMESPACE, domain, record_set, run_workload
+from controllers.api.group import RECORD_SETS
+from kube.client import Client
+from kube.config import connect
 
 RECORDS: Final = 1000
 EDITS: Final = 200
 P95_MS: Final = 250.0
 TIMEOUT_S: Final = 10.0
+SMALL, LARGE = 100, 5000
+OPERATIONS: Final = ("update", "create", "delete")
+SAMPLES: Final = 21
+INTERVAL_S: Final = 1.0
+MAX_RATIO: Final = 2.0
 
 
 def measure() -> Iterator[Measurement]:
+    yield from _measure_kubectl()
+    with run_standalone() as small, run_standalone() as large:
+        processes = {SMALL: small, LARGE: large}
+        for records, standalone in processes.items():
+            run_workload(standalone.kubeconfig, 1, records, 600.0)
+        for operation in OPERATIONS:
+            medians_s = asyncio.run(_measure_sizes(processes, operation))
+            for records, median_s in medians_s.items():
+                yield Measurement(
+                    f"{operation} request to DNS response, {records} RecordSets: median", 1000 * median_s, "ms"
+                )
+            yield Measurement(
+                f"{operation}: {LARGE} / {SMALL} RecordSets", medians_s[LARGE] / medians_s[SMALL], "x", MAX_RATIO
+            )
+
+
+async def _measure_sizes(processes: Mapping[int, StandaloneProcess], operation: str) -> dict[int, float]:
+    """Write to each zone once per interval. The zones take turns, so that other load affects them equally."""
+    latencies: dict[int, list[float]] = {records: [] for records in processes}
+    async with AsyncExitStack() as stack:
+        clients = [await stack.enter_async_context(connect(each.kubeconfig)) for each in processes.values()]
+        for sample in range(SAMPLES):
+            for client, (records, standalone) in zip(clients, processes.items(), strict=True):
+                record = records + sample if operation == "create" else sample * records // SAMPLES
+                started = time.monotonic()
+                address = await _write(client, operation, record)
+                _wait_for_answer(standalone.dns_port, f"host-{record}.{domain(0)}", address)
+                latencies[records].append(time.monotonic() - started)
+                await asyncio.sleep(INTERVAL_S / len(processes) - latencies[records][-1])
+    return {records: median(values) for records, values in latencies.items()}
+
+
+async def _write(client: Client, operation: str, record: int) -> str | None:
+    """Change a RecordSet and return its new address."""
+    manifest = record_set(0, record, address := "198.51.100.1")
+    if operation == "delete":
+        await client.delete(RECORD_SETS, name=manifest["metadata"]["name"], namespace=NAMESPACE)
+        return None
+    await client.apply(RECORD_SETS, manifest, manager="bench", force=True)
+    return address
+
+
+def _measure_kubectl() -> Iterator[Measurement]:
     with run_standalone() as standalone:
         run_workload(standalone.kubeconfig, 1, RECORDS, 120.0)
         latencies = [_edit(standalone, number) for number in range(EDITS)]
@@ -65,7 +118,7 @@ def _edit(standalone: StandaloneProcess, number: int) -> float:
     return time.monotonic() - returned
 
 
-def _wait_for_answer(port: int, name: str, address: str) -> None:
+def _wait_for_answer(port: int, name: str, address: str | None) -> None:
     query = dns.message.make_query(name, dns.rdatatype.A)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.connect(("127.0.0.1", port))
@@ -74,7 +127,7 @@ def _wait_for_answer(port: int, name: str, address: str) -> None:
         while time.monotonic() < deadline:
             sock.send(query.to_wire())
             answer = dns.message.from_wire(sock.recv(4096))
-            if any(rdata.to_text() == address for rrset in answer.answer for rdata in rrset):
+            if next((rdata.to_text() for rrset in answer.answer for rdata in rrset), None) == address:
                 return
             time.sleep(0.001)
-    raise TimeoutError(f"{name} did not resolve to {address} within {TIMEOUT_S:g} s")
+    raise TimeoutError(f"{name} did not resolve to {address or 'an empty answer'} within {TIMEOUT_S:g} s")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 import orjson
-from pydantic import BaseModel, ConfigDict
+from pydantic import AfterValidator, BaseModel, ConfigDict
 from pydantic.alias_generators import to_camel
 
 
@@ -23,3 +23,17 @@ class Model(BaseModel):
     def dump(self) -> dict[str, Any]:
         """Serialize to the API's JSON form, with camelCase keys and None values omitted."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
+
+
+_MAX_INTERNED: Final = 1024
+_interned: dict[tuple[object, ...], Model] = {}
+
+
+def _intern(model: Model) -> Model:
+    if len(_interned) >= _MAX_INTERNED:
+        _interned.clear()
+    return _interned.setdefault((type(model), *vars(model).values()), model)
+
+
+INTERNED: Final = AfterValidator(_intern)
+"""An annotation that shares equal values of a hashable model. An instance takes up to 1 KB in every cached object."""

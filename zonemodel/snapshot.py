@@ -15,8 +15,9 @@ from zonemodel.records import RecordType, body_field, encode_bodies, present_bod
 from zonemodel.rrset import RRset
 
 SOA_CODE: Final = 6
-MAX_INLINE_BYTES: Final = 64 * 1024
-PAGE_TARGET_BYTES: Final = 256 * 1024
+MAX_INLINE_BYTES: Final = 16 * 1024
+PAGE_TARGET_BYTES: Final = 8 * 1024
+_PAGE_REF_BYTES: Final = 128
 
 
 class SnapshotError(ValueError):
@@ -49,8 +50,12 @@ class MissingPages:
 
 def record_sets_digest(record_sets: Iterable[HostedRecordSet]) -> str:
     """Return an order-independent digest of a page's record sets."""
-    lines = sorted(encode_canonical(record_set.dump()) for record_set in record_sets)
-    return _sha256(b"\n".join(lines))
+    return page_digest(encode_canonical(record_set.dump()) for record_set in record_sets)
+
+
+def page_digest(lines: Iterable[bytes]) -> str:
+    """Return the digest of a page, given the canonical JSON of each record set."""
+    return _sha256(b"\n".join(sorted(lines)))
 
 
 def snapshot_digest(
@@ -74,7 +79,7 @@ def paginate(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tu
     """
     pages: dict[int, list[HostedRecordSet]] = {}
     for record_set in record_sets:
-        pages.setdefault(_bucket(record_set.name, page_count), []).append(record_set)
+        pages.setdefault(page_index(record_set.name, page_count), []).append(record_set)
     return [
         tuple(sorted(pages[index], key=lambda record_set: (record_set.name, record_set.type)))
         for index in sorted(pages)
@@ -84,21 +89,22 @@ def paginate(record_sets: Iterable[HostedRecordSet], page_count: int) -> list[tu
 def page_count_for(size_bytes: int, current: int) -> int:
     """Return the page count for `size_bytes` of JSON: 0 for inline storage, otherwise a power of two.
 
-    The `current` count is kept while pages are between a quarter of and twice the target size. This hysteresis
+    The `current` count is kept while pages are between an eighth of and twice the target size. This hysteresis
     avoids repaginating a zone near a boundary on every edit.
     """
     if size_bytes <= (MAX_INLINE_BYTES if not current else MAX_INLINE_BYTES // 2):
         return 0
-    if (
-        current
-        and size_bytes // current <= 2 * PAGE_TARGET_BYTES
-        and (current == 1 or size_bytes // current >= PAGE_TARGET_BYTES // 4)
-    ):
+    if current and _target_bytes(current) // 8 <= size_bytes <= 2 * _target_bytes(current):
         return current
     count = 1
-    while size_bytes // count > PAGE_TARGET_BYTES:
+    while size_bytes > _target_bytes(count):
         count *= 2
     return count
+
+
+def _target_bytes(count: int) -> int:
+    """Return the capacity of `count` pages. An edit rewrites one page and the page list, so the two grow together."""
+    return count * max(PAGE_TARGET_BYTES, count * _PAGE_REF_BYTES)
 
 
 def assemble(manifest: HostedZoneSpec, pages: Mapping[str, Page]) -> Snapshot | MissingPages:
@@ -189,7 +195,8 @@ def page_name(zone: str, digest: str) -> str:
     return f"{zone}.{digest.removeprefix('sha256:')[:16]}"
 
 
-def _bucket(owner: str, count: int) -> int:
+def page_index(owner: str, count: int) -> int:
+    """Return which of `count` pages holds an owner name."""
     return 0 if count <= 1 else int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big") % count
 
 

@@ -13,7 +13,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from kube.objects import ObjectMeta
-from zonemodel.model import Model
+from zonemodel.model import INTERNED, Model
 
 MAX_MESSAGE_CHARS = 2048
 STALLED: Final = "Stalled"
@@ -56,7 +56,7 @@ class Condition(Model):
 
 
 Conditions = Annotated[
-    tuple[Condition, ...],
+    tuple[Annotated[Condition, INTERNED], ...],
     Field(
         description="Current conditions, one per type.",
         json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]},

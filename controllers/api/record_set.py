@@ -12,7 +12,7 @@ from pydantic import Field, PrivateAttr, ValidationError
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
-from zonemodel.model import Model
+from zonemodel.model import INTERNED, Model
 from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
 
@@ -33,9 +33,10 @@ class InvalidField:
 class RecordSetSpec(RecordBodies):
     """The desired state of a RecordSet."""
 
-    zone_ref: Annotated[NamespacedRef, Field(description="Zone that contains the records. Immutable.")]
+    zone_ref: Annotated[NamespacedRef, INTERNED, Field(description="Zone that contains the records. Immutable.")]
     provider: Annotated[
         ProviderRef,
+        INTERNED,
         Field(description="Provider and version that this spec uses. The provider must match the Zone's. Immutable."),
     ]
     type: Annotated[RecordType, Field(description="Record type, such as A, TXT, SRV or TYPE65280. Immutable.")]
@@ -64,7 +65,7 @@ class RecordSetSpec(RecordBodies):
 class RecordSetZoneStatus(Model):
     """The Zone that a RecordSet belongs to."""
 
-    ref: Annotated[FullRef, Field(description="Reference to the Zone.")]
+    ref: Annotated[FullRef, INTERNED, Field(description="Reference to the Zone.")]
 
 
 class RecordSetStatus(Model):

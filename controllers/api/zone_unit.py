@@ -18,7 +18,7 @@ from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from kube.objects import ObjectKey
-from zonemodel.model import Model
+from zonemodel.model import INTERNED, Model
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
 PART_NAME: Final = re.compile(r"(?P<zone>.+)\.part-(?P<part>[0-9]+)\Z")
@@ -33,10 +33,10 @@ def part_name(zone: str, part: int) -> str:
 class UnitZone(Model):
     """The desired state of the zone, copied from the Zone."""
 
-    ref: Annotated[FullRef, Field(description="Zone that this ZoneUnit belongs to.")]
+    ref: Annotated[FullRef, INTERNED, Field(description="Zone that this ZoneUnit belongs to.")]
     observed_generation: Annotated[int, Field(ge=0, description="Generation of the Zone that this entry is based on.")]
     domain_name: Annotated[str, Field(description="Domain name of the zone.")]
-    zone_class_ref: Annotated[FullRef, Field(description="ZoneClass that the zone uses.")]
+    zone_class_ref: Annotated[FullRef, INTERNED, Field(description="ZoneClass that the zone uses.")]
     adoption: Annotated[
         dict[str, Any] | None, Field(description="Existing zone to adopt, in the Provider's storage version.")
     ] = None
@@ -83,7 +83,7 @@ class UnitRecordSet(RecordBodies):
 class ZoneUnitSpec(Model):
     """The desired state for the provider to program."""
 
-    provider: Annotated[ProviderRef, Field(description="Provider and its storage version.")]
+    provider: Annotated[ProviderRef, INTERNED, Field(description="Provider and its storage version.")]
     zone: Annotated[UnitZone, Field(description="Desired state of the zone.")]
     part: Annotated[
         int, Field(ge=0, description="Part number. Large zones are split into parts; part 0 is the primary.")

@@ -158,16 +158,16 @@ def test_pages_are_balanced_and_one_edit_changes_one_page() -> None:
 def test_page_count_is_a_power_of_two_and_keeps_pages_within_bounds(size: int, current: int) -> None:
     count = page_count_for(size, current)
     assert count == 0 or count & (count - 1) == 0
-    assert size <= MAX_INLINE_BYTES if count == 0 else size // count <= 2 * PAGE_TARGET_BYTES
+    assert size <= MAX_INLINE_BYTES if count == 0 else size // count <= 2 * max(PAGE_TARGET_BYTES, 128 * count)
     assert page_count_for(size, count) == count, "page count must be stable"
 
 
-@pytest.mark.parametrize("count", [1, 2, 4, 8, 64])
+@pytest.mark.parametrize("count", [2, 4, 8, 64])
 def test_page_count_is_stable_near_size_boundary(count: int) -> None:
     boundary = count * PAGE_TARGET_BYTES
     assert page_count_for(boundary + 1, count) == count
     assert page_count_for(boundary - 1, 2 * count) == 2 * count
-    assert page_count_for(MAX_INLINE_BYTES + 1, 0) == page_count_for(MAX_INLINE_BYTES - 1, 1) == 1
+    assert page_count_for(MAX_INLINE_BYTES + 1, 0) == page_count_for(MAX_INLINE_BYTES - 1, 4) == 4
 
 
 def test_inline_and_paged_zones_have_same_rrsets() -> None:

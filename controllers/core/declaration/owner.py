@@ -10,7 +10,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -27,6 +27,9 @@ from kube.objects import ObjectKey
 from zonemodel.field import FieldError
 from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
+
+_MAX_SUBTREE_SCANS: Final = 32
+"""Indexing the whole zone is faster than scanning it for more subtrees."""
 
 
 class OcclusionIndex:
@@ -282,17 +285,23 @@ def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
     return sorted(claims, key=lambda claim: (claim.meta.creation_timestamp, claim.key))
 
 
-def build_owner_index(
-    items: Iterable[UnitRecordSet],
-    claims: Collection[ObjectKey],
-    validator: PairValidator = validate_cname_exclusivity,
-    *,
-    atomic_replacement: bool = False,
-) -> OwnerIndex:
-    owners = OwnerIndex(validator, atomic_replacement)
-    for item in items:
-        owners.add(item, claim_exists=item.key in claims)
-    return owners
+def find_related(items: Mapping[ObjectKey, UnitRecordSet], claims: Collection[RecordSet]) -> list[ObjectKey]:
+    """Return the items that OwnerIndex and OcclusionIndex need in order to check `claims`, in their original order.
+
+    These are the items at or above each name, those below a new NS or DNAME, the wildcards, and one item below each
+    ancestor to show that the ancestor exists.
+    """
+    above = {name for claim in claims for name in ancestors(claim.spec.name)}
+    cuts = {claim.spec.name for claim in claims if claim.spec.type in (RecordType.NS, RecordType.DNAME)}
+    if APEX in cuts or len(above) + len(cuts) > _MAX_SUBTREE_SCANS:
+        return list(items)
+    existing = [item.name for item in items.values()]
+    names = {APEX, *above, *(claim.spec.name for claim in claims)}
+    for suffix in (f".{name}" for name in above):
+        names.add(next((name for name in existing if name.endswith(suffix)), APEX))
+    for suffix in (f".{name}" for name in cuts):
+        names.update(name for name in existing if name.endswith(suffix))
+    return [key for key, name in zip(items, existing, strict=True) if name in names or "*" in name]
 
 
 def _conflict_result(existing: OwnedRecord, message: str) -> ConditionResult:

@@ -161,12 +161,13 @@ def deletion_blocked_reason(inputs: ZoneInputs) -> str:
 
 def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Reject a Zone whose existing ZoneUnit belongs to another domain, Provider or ZoneClass."""
+    zone_class = class_key_of(zone)
     for unit in inputs.units:
-        existing, zone_class = unit.spec.zone, class_key_of(zone)
+        existing = unit.spec.zone
         for description, expected, actual in (
             ("domain", existing.domain_name, zone.spec.domain_name),
             ("Provider", unit.spec.provider.name, zone.spec.provider.name),
-            ("ZoneClass", str(existing.zone_class_ref.key), str(zone_class)),
+            ("ZoneClass", existing.zone_class_ref.key, zone_class),
         ):
             if expected != actual:
                 return condition_false(

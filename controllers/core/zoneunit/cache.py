@@ -5,10 +5,12 @@ Informers replace objects and never mutate them, so an identical object is known
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, find_condition
+from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
@@ -19,7 +21,7 @@ from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
 from controllers.core.zoneunit.guard import GuardedChange
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import build_item
+from controllers.core.zoneunit.parts import MergedZoneUnit, build_item
 from kube.objects import ObjectKey
 
 
@@ -102,8 +104,14 @@ class CompositionCache:
 
     `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
     lost, the user must confirm the remaining changes again.
+
+    `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
+    compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both.
     """
 
+    namespaces: Counter[str] = field(default_factory=Counter)
+    pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
+    converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     confirmed: frozenset[GuardedChange] = frozenset()
     fences: dict[ObjectKey, Fence] = field(default_factory=dict)
     _fences_initialized: bool = False
@@ -115,6 +123,46 @@ class CompositionCache:
         default_factory=dict
     )
     _up_to_date: dict[ObjectKey, CacheKey] = field(default_factory=dict)
+    _merged: MergedZoneUnit = field(default_factory=lambda: MergedZoneUnit({}, {}, {}, frozenset()))
+    _namespace_labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+
+    def observe(self, key: ObjectKey, claim: RecordSet | None) -> None:
+        """Record a new version of a RecordSet, or None if it is no longer in the zone."""
+        old = self.converged.pop(key, None) or self.pending.pop(key, None)
+        if claim is not None:
+            self.pending[key] = claim
+        self.namespaces[key.namespace] += (claim is not None) - (old is not None)
+        if not self.namespaces[key.namespace]:
+            del self.namespaces[key.namespace]
+
+    def mark_pending(self, keys: Iterable[ObjectKey]) -> None:
+        """Include these RecordSets in the next composition."""
+        self.pending.update((key, self.converged.pop(key)) for key in list(keys) if key in self.converged)
+
+    def merge(self, inputs: ZoneInputs) -> MergedZoneUnit:
+        """Return the combined view of the parts. RecordSets that changed parts or namespaces affect become pending."""
+        before = self._merged
+        self._merged, changed = before.updated(inputs.units)
+        self.mark_pending(changed if before.delegations == self._merged.delegations else self.converged)
+        if relabeled := {
+            name for name in self.namespaces if inputs.labels_of(name) != self._namespace_labels.get(name)
+        }:
+            self.mark_pending(key for key in self.converged if key.namespace in relabeled)
+        self._namespace_labels = inputs.namespace_labels
+        return self._merged
+
+    def mark_if_converged(self, claim: RecordSet, item: UnitRecordSet | None) -> None:
+        """Mark an accepted RecordSet with an up-to-date status as converged, unless it needs more work."""
+        entry = self._entries.get(claim.key)
+        # The conversion queue discards the results that a reconcile does not request.
+        if entry is None or entry.claim is not claim or isinstance(entry.acceptance, ConversionRequest):
+            return
+        if self.pending.get(claim.key) is not claim:  # It changed during the reconcile.
+            return
+        retained = CORE_FINALIZER in claim.meta.finalizers and not claim.deleting
+        if retained and item is not None and entry.result is item and claim.key not in self.fences:
+            self.converged[claim.key] = self.pending.pop(claim.key)
+            self._up_to_date.pop(claim.key, None)
 
     def refresh_fences(self, claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> None:
         """Drop expired fences. On the first call, also rebuild those of a previous leader."""
@@ -133,11 +181,6 @@ class CompositionCache:
     def precheck_record_set(self, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
         """Return the cached result of `evaluate_record_set`. Call `precheck_zone` first."""
         return self._get_entry(claim, zone, inputs).acceptance
-
-    def is_cached(self, claim: RecordSet) -> bool:
-        """Return whether this exact object has been evaluated."""
-        entry = self._entries.get(claim.key)
-        return entry is not None and entry.claim is claim
 
     def evaluate(self, claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ClaimResult:
         """Return a RecordSet's rejection or ZoneUnit item, without checking for conflicts."""
@@ -179,10 +222,16 @@ class CompositionCache:
         self._up_to_date[key] = cache_key
 
     def retain(self, claims: set[ObjectKey]) -> None:
-        """Drop the entries of all RecordSets except `claims`."""
-        for cached in (self._entries, self._up_to_date):
-            for key in cached.keys() - claims:
-                del cached[key]
+        """Drop the entries of all RecordSets except `claims` and the converged ones."""
+        for key in self._up_to_date.keys() - claims:
+            del self._up_to_date[key]
+        if len(self._entries) == len(self.converged) + sum(
+            key in self._entries and key not in self.converged for key in claims
+        ):
+            return
+        claims = claims.union(self.converged)
+        for key in self._entries.keys() - claims:
+            del self._entries[key]
         for pair in [pair for pair in self._pairs if not claims.issuperset(pair)]:
             del self._pairs[pair]
 
@@ -195,6 +244,7 @@ class CompositionCache:
             self._cache_key = cache_key
             self._zone = None
             self._entries.clear()
+            self.mark_pending(self.converged)
             self._pairs.clear()
             self._rules = PairRules.from_contract(contracts_of(inputs)[1], zone)
 

@@ -6,7 +6,7 @@ items are left unchanged.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
@@ -17,7 +17,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.replacement import find_replacements, involves_cname, replacement_blocked
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
-from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, build_owner_index, sort_by_age
+from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_item, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
 from controllers.core.declaration.zone_rule import (
@@ -121,6 +121,24 @@ Items = dict[ObjectKey, UnitRecordSet]
 Results = dict[ObjectKey, ConditionResult]
 
 
+def with_pending_claims(inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
+    """Return the inputs with only the RecordSets that need work, so that an edit does not visit the whole zone.
+
+    Nothing is skipped unless the Zone is accepted, because its state then applies to every RecordSet.
+    """
+    zone = inputs.zone
+    if (
+        zone is None
+        or zone.deleting
+        or inputs.versions.previous
+        or any(unit.deleting for unit in inputs.units)
+        or isinstance(_evaluate_zone(zone, inputs, cache), ConditionResult)
+    ):
+        cache.mark_pending(cache.converged)
+    cache.merge(inputs)
+    return replace(inputs, record_sets=tuple(cache.pending.values()))
+
+
 def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Composition:
     """Compute the desired state of one zone. Pass the same `cache` on each reconcile to reuse earlier work."""
     cache = cache or CompositionCache()
@@ -153,7 +171,7 @@ def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Compositi
 
 
 def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
-    current = MergedZoneUnit.from_parts(inputs.units)
+    current = cache.merge(inputs)
     claims = {claim.key: claim for claim in inputs.record_sets}
     zone = inputs.zone
     if zone is None:
@@ -353,15 +371,17 @@ class _ZoneComposer:
     results: Results = field(default_factory=dict)
 
     def run(self) -> Composition:
-        changed = self._carry_over()
+        pending = self._pending_keys()
+        changed = self._carry_over(pending)
         additions = [claim for key, claim in self.claims.items() if key not in self.items and not claim.meta.deleting]
         held: Results = {}
         if additions or (changed and self.cache.has_pair_rules):
-            owners = self._build_owner_index()
+            related = find_related(self.items, [*additions, *(claim for claim, _ in changed)])
+            owners = self._build_owner_index(related)
             self._apply_updates(changed, owners)
             change_set, blocked = self._apply_guard()
             # Blocked updates were reverted, so check additions against a rebuilt index.
-            self._admit(additions, self._build_owner_index() if blocked else owners)
+            self._admit(additions, self._build_owner_index(related) if blocked else owners, related)
             if (held := self._hold_deletions(additions)) and change_set is not None:
                 changes = frozenset(change for change in change_set.changes if change.key not in held)
                 change_set = replace(change_set, changes=changes) if changes else None
@@ -369,12 +389,12 @@ class _ZoneComposer:
             self.items.update((claim.key, item) for claim, item in changed)
             change_set, blocked = self._apply_guard()
         self._add_fences(item for _, item in changed)
-        needs_finalizer = frozenset(self.items) & self.claims.keys()
+        needs_finalizer = frozenset(key for key in self.claims if key in self.items)
         return Composition(
             self.current,
             ACCEPTED,
             self.results,
-            self._build_parts(),
+            self._build_parts(pending, additions),
             zone_needs_finalizer=True,
             needs_finalizer=needs_finalizer,
             change_set=change_set,
@@ -389,10 +409,18 @@ class _ZoneComposer:
             if self.items[key] is item and previous.observed_generation == item.observed_generation:
                 self.cache.fences[key] = fence_at(self.current.part_of[key], self.inputs.units)
 
-    def _build_owner_index(self) -> OwnerIndex:
-        return build_owner_index(
-            self.items.values(), self.claims, self.cache.pair_validator(), atomic_replacement=_is_atomic(self.inputs)
-        )
+    def _pending_keys(self) -> list[ObjectKey]:
+        """Return the keys of the existing items that are not converged."""
+        items, converged = self.migrated.items, self.cache.converged
+        claimed = [key for key in self.claims if key in items]
+        has_orphans = len(claimed) + len(converged) < len(items)
+        return [key for key in items if key not in converged] if has_orphans else claimed
+
+    def _build_owner_index(self, keys: Sequence[ObjectKey]) -> OwnerIndex:
+        owners = OwnerIndex(self.cache.pair_validator(), _is_atomic(self.inputs))
+        for key in keys:
+            owners.add(self.items[key], claim_exists=key in self.claims or key in self.cache.converged)
+        return owners
 
     def _is_released(self, item: UnitRecordSet) -> bool:
         """Return whether a terminating item may have a successor, so that a recreated RecordSet must not revive it."""
@@ -414,7 +442,8 @@ class _ZoneComposer:
             if claim.key not in self.items
             and (_is_generated(claim) or self.results[claim.key].reason is Reason.RECORD_SET_CONFLICT)
         ]
-        if not waiting or not _is_atomic(self.inputs):
+        terminating = any(self.items[key].deletion_requested for key in self.claims if key in self.items)
+        if not waiting or not terminating or not _is_atomic(self.inputs):
             return {}
         replaced = {key for each in find_replacements(self.items.values()) for key in each.old}
         live = {(item.name, item.type) for item in self.items.values() if not item.deletion_requested}
@@ -438,14 +467,15 @@ class _ZoneComposer:
             self.results.update(blocked)
         return change_set, blocked
 
-    def _carry_over(self) -> list[tuple[RecordSet, UnitRecordSet]]:
+    def _carry_over(self, pending: Iterable[ObjectKey]) -> list[tuple[RecordSet, UnitRecordSet]]:
         """Copy the existing items, and return the changed RecordSets with their new items."""
         changed = []
-        for key, item in self.migrated.items.items():
+        self.items.update(self.migrated.items)
+        for key in pending:
             if self.current.is_deleted(key):
+                del self.items[key]
                 continue
-            claim = self.claims.get(key)
-            self.items[key] = item
+            claim, item = self.claims.get(key), self.items[key]
             if claim is None:
                 continue
             if claim.meta.deleting:
@@ -483,9 +513,9 @@ class _ZoneComposer:
             desired = {key: item for key, item in desired.items() if key not in errors}
         self.items.update(desired)
 
-    def _admit(self, additions: list[RecordSet], owners: OwnerIndex) -> None:
+    def _admit(self, additions: list[RecordSet], owners: OwnerIndex, related: Sequence[ObjectKey]) -> None:
         """Add new RecordSets that have no conflicts, oldest first."""
-        occlusion = OcclusionIndex(self.zone, self.inputs, self.items.values())
+        occlusion = OcclusionIndex(self.zone, self.inputs, (self.items[key] for key in related))
         for claim in sort_by_age(additions):
             evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
             result = evaluated if isinstance(evaluated, ConditionResult) else owners.admit(evaluated, occlusion)
@@ -493,16 +523,24 @@ class _ZoneComposer:
             if isinstance(evaluated, UnitRecordSet) and result.accepted:
                 self.items[claim.key] = evaluated
 
-    def _build_parts(self) -> dict[int, ZoneUnitSpec]:
-        placed = assign_parts(self.items.values(), self.current.part_of)
+    def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:
+        existing = {unit.spec.part: unit.spec for unit in self.inputs.units}
+        changed = {self.current.part_of[key] for key in pending} if self.cache.converged else set(existing)
+        keys = [item.key for part in changed for item in existing[part].record_sets]
+        keys += [claim.key for claim in sort_by_age(additions)]
+        placed = assign_parts(
+            (self.items[key] for key in dict.fromkeys(keys) if key in self.items),
+            self.current.part_of,
+            (spec for part, spec in existing.items() if part not in changed),
+        )
         # List a part only after it exists, so that a listed but missing part always indicates data loss.
-        existing = {unit.spec.part for unit in self.inputs.units}
         extra_parts = tuple(part for part in placed if part and part in existing)
         provider = ProviderRef(name=self.zone.spec.provider.name, version=contracts_of(self.inputs)[1].version.name)
         zone = self._build_unit_zone()
+        empty = ZoneUnitSpec(provider=provider, zone=zone)
         return {
-            part: ZoneUnitSpec(
-                provider=provider, zone=zone, part=part, parts=() if part else extra_parts, record_sets=tuple(items)
+            part: empty.model_copy(
+                update={"part": part, "parts": () if part else extra_parts, "record_sets": tuple(items)}
             )
             for part, items in placed.items()
         }

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -50,6 +51,7 @@ from controllers.core.zoneunit.compose import (
     apply_write_failures,
     compose,
     conversion_requests,
+    with_pending_claims,
 )
 from controllers.core.zoneunit.guard import BatchWindow
 from controllers.core.zoneunit.inputs import (
@@ -157,7 +159,7 @@ class CoreReconciler:
         self._clock = clock
         self._expectations = Expectations(clock)
         self._writer = ZoneUnitWriter(client, self._expectations)
-        self._caches: dict[ObjectKey, CompositionCache] = {}
+        self._caches: defaultdict[ObjectKey, CompositionCache] = defaultdict(CompositionCache)
         self._provisional: dict[ObjectKey, dict[tuple[str, ObjectKey], float]] = {}
         self._overlaps = OverlapTracker(informers, self._expectations)
         self._contracts = ContractCache()
@@ -184,13 +186,13 @@ class CoreReconciler:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Reconcile one zone's ZoneUnits, finalizers and statuses."""
-        inputs = gather(self._informers, self._contracts, key)
-        if not self._expectations.satisfied(key, inputs.units):
+        if not self._expectations.satisfied(key, self._informers.zone_units.by_index(ZONE_INDEX, key)):
             return Requeue(PROVISIONAL_STATUS_DELAY_S)
-        cache = self._caches.setdefault(key, CompositionCache())
-        await self._warm_cache(inputs, cache)
-        # Other zones may have been written meanwhile. Nothing is awaited between here and marking this zone as being written.
-        inputs = replace(inputs, authority=self._informers.directory.evaluate(inputs.zone))
+        cache = self._caches[key]
+        inputs = self._gather(key, cache)
+        if await self._warm_cache(inputs, cache):
+            inputs = self._gather(key, cache)
+        # The authority rule needs current inputs. Nothing is awaited between here and marking this zone as being written.
         if (requests := conversion_requests(inputs, cache)) is not None:
             inputs = replace(inputs, conversion_results=self.conversions.submit(key, requests))
         inputs = replace(inputs, handover_cutoff=format_time(self._wall_clock() - HANDOVER_GRACE))
@@ -224,23 +226,31 @@ class CoreReconciler:
         waits_s = (remaining_s, status_retry_s, finalizer_retry_s, HANDOVER_POLL_S if composition.held else 0.0)
         return min((Requeue(wait_s) for wait_s in waits_s if wait_s), key=lambda item: item.after_s, default=None)
 
-    async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
-        """Evaluate uncached RecordSets in time slices, so that a large zone does not block the event loop."""
+    def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
+        return with_pending_claims(gather(self._informers, self._contracts, key, cache.namespaces), cache)
+
+    async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
+        """Evaluate uncached RecordSets in time slices, and return whether other tasks ran in between."""
         zone = inputs.zone
-        if zone is None or zone.meta.deleting or not validate_references(zone, inputs).accepted:
-            return
+        if (
+            len(inputs.record_sets) <= 1
+            or zone is None
+            or zone.meta.deleting
+            or not validate_references(zone, inputs).accepted
+        ):
+            return False
         cache.precheck_zone(zone, inputs)
-        yielded_at = time.perf_counter()
+        started = yielded_at = time.perf_counter()
         for claim in inputs.record_sets:
-            if not cache.is_cached(claim):
-                cache.precheck_record_set(claim, zone, inputs)
-                if time.perf_counter() - yielded_at > TIME_SLICE_S:
-                    await asyncio.sleep(0)
-                    yielded_at = time.perf_counter()
+            cache.precheck_record_set(claim, zone, inputs)
+            if time.perf_counter() - yielded_at > TIME_SLICE_S:
+                await asyncio.sleep(0)
+                yielded_at = time.perf_counter()
+        return yielded_at != started
 
     def _prune_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
-        cache.retain({claim.key for claim in inputs.record_sets})
-        if inputs.zone is None and not inputs.record_sets and not inputs.units:
+        cache.retain(set(cache.pending))
+        if inputs.zone is None and not cache.namespaces and not inputs.units:
             self._caches.pop(inputs.key, None)
             self.conversions.forget(inputs.key)
 
@@ -298,7 +308,9 @@ class CoreReconciler:
                 yield ZONES, inputs.zone, projected
         for withdrawal, projected in changed_withdrawals(inputs, composition.inventory, now):
             yield RECORD_WITHDRAWALS, withdrawal, projected
-        hidden = find_hidden(current.items.values(), inputs.zone.spec.domain_name) if inputs.zone is not None else {}
+        items = [current.items[claim.key] for claim in inputs.record_sets if claim.key in current.items]
+        items += current.delegations.values() if items else ()
+        hidden = find_hidden(items, inputs.zone.spec.domain_name) if inputs.zone is not None else {}
         for claim in inputs.record_sets:
             acceptance = composition.record_results.get(claim.key)
             if acceptance is None:
@@ -317,6 +329,8 @@ class CoreReconciler:
                 yield RECORD_SETS, claim, projected
             else:
                 cache.mark_up_to_date(claim.key, cache_key)
+                if acceptance.accepted:
+                    cache.mark_if_converged(claim, item)
 
     async def _write_status(
         self, ref: ResourceRef, claim: Claim, projected: ProjectedStatus, inputs: ZoneInputs
@@ -374,7 +388,7 @@ class CoreReconciler:
     def _register_watches(self) -> None:
         informers, watches = self._informers, self._watches
         watches.watch(informers.zones, keys_for_zone, self.controller)
-        watches.watch(informers.record_sets, keys_for_record_set, self.controller)
+        watches.watch(informers.record_sets, self._observe_record_set, self.controller)
         watches.watch(informers.zone_units, keys_for_zone_unit, self.controller)
         watches.watch(informers.zones, self._overlaps.keys_for_zone, self.controller)
         watches.watch(informers.zone_units, self._overlaps.keys_for_unit, self.controller)
@@ -384,6 +398,14 @@ class CoreReconciler:
         if informers.withdrawals is not None:
             watches.watch(informers.withdrawals.claims, keys_for_withdrawal, self.controller)
             watches.watch(informers.withdrawals.waivers, self._keys_for_waiver, self.controller)
+
+    def _observe_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
+        """Update the caches of the RecordSet's old and new Zone, and yield their keys."""
+        for zone in keys_for_record_set(change):
+            self._caches[zone].observe(
+                change.key, change.new if change.new and zone_key_of(change.new) == zone else None
+            )
+            yield zone
 
     def _keys_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
         yield from self._informers.zones.keys_by_index(CLASS_INDEX, change.key)
@@ -412,9 +434,7 @@ class CoreReconciler:
             if key.namespace == namespace:
                 yield key
                 yield from (child.key for child in self._overlaps.zones_at(f".{zone.spec.domain_name}"))
-        yield from {
-            zone_key_of(claim) for key, claim in self._informers.record_sets.items() if key.namespace == namespace
-        }
+        yield from (key for key, cache in self._caches.items() if namespace in cache.namespaces)
         if (withdrawal_informers := self._informers.withdrawals) is not None:
             claims = (claim for key, claim in withdrawal_informers.claims.items() if key.namespace == namespace)
             yield from {withdrawal_zone_key(claim) for claim in claims}

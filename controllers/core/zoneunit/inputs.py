@@ -46,6 +46,7 @@ class ResolvedVersions:
 class ZoneInputs:
     """A snapshot of one zone and the objects that it depends on.
 
+    `record_sets` omits those that the CompositionCache lists as converged.
     `units` is sorted by part number, `waivers` is keyed by namespace and `withdrawal_versions` by version name.
     While `batch_window_open` is true, changes subject to the change guard are deferred. A deletion requested
     after the timestamp `handover_cutoff` may wait for the other deletions that its replacement needs.
@@ -99,7 +100,6 @@ class CoreInformers:
 
     def register_indexes(self) -> None:
         """Add the lookup indexes. Call this before starting the informers."""
-        self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
         self.zones.add_index(DOMAIN_INDEX, lambda zone: domain_keys(zone.spec.domain_name))
@@ -127,22 +127,21 @@ def contracts_of(inputs: ZoneInputs) -> tuple[Contract, Contract]:
     return served, storage
 
 
-def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey) -> ZoneInputs:
-    """Read one zone's inputs from the informer caches."""
+def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, claimants: Iterable[str]) -> ZoneInputs:
+    """Read one zone's inputs, except its RecordSets, from the informer caches. `claimants` are their namespaces."""
     zone = informers.zones.get(key)
-    record_sets = tuple(informers.record_sets.by_index(ZONE_INDEX, key))
     units = sorted(informers.zone_units.by_index(ZONE_INDEX, key), key=lambda unit: unit.spec.part)
     provider = informers.providers.get(ObjectKey("", zone.spec.provider.name)) if zone else None
     withdrawal_informers = informers.withdrawals
     withdrawals = withdrawal_informers.for_zone(key) if withdrawal_informers is not None else ()
-    claimants = {claim.meta.namespace for claim in record_sets} | {claim.meta.namespace for claim in withdrawals}
+    claimants = set(claimants) | {claim.meta.namespace for claim in withdrawals}
     namespaces = _get_namespaces(informers, {key.namespace, *claimants})
     return ZoneInputs(
         key=key,
         zone=zone,
         zone_class=informers.zone_classes.get(class_key_of(zone)) if zone else None,
         provider=provider,
-        record_sets=record_sets,
+        record_sets=(),
         units=tuple(units),
         versions=resolve_versions(contracts, provider, zone, units),
         namespace_labels={name: meta.labels for name, meta in namespaces.items()},

@@ -6,7 +6,7 @@ An item never moves between parts, so it is never duplicated or missing between 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -15,7 +15,7 @@ from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUn
 from kube.errors import KubeError, TooLarge
 from kube.objects import ObjectKey
 from zonemodel.model import Model, encode_canonical
-from zonemodel.records import RecordBodies, body_field
+from zonemodel.records import RecordBodies, RecordType, body_field
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,23 +26,50 @@ class MergedZoneUnit:
     part_of: Mapping[ObjectKey, int]
     results: Mapping[ObjectKey, UnitRecordSetStatus]
     observed_parts: frozenset[int]
+    delegations: Mapping[ObjectKey, UnitRecordSet] = field(default_factory=dict)
+    units: Sequence[ZoneUnit] = ()
 
-    @classmethod
-    def from_parts(cls, units: Iterable[ZoneUnit]) -> MergedZoneUnit:
-        items: dict[ObjectKey, UnitRecordSet] = {}
-        part_of: dict[ObjectKey, int] = {}
-        results: dict[ObjectKey, UnitRecordSetStatus] = {}
-        observed_parts = set()
-        for unit in units:
-            part = unit.spec.part
-            for item in unit.spec.record_sets:
-                key = item.key
-                items[key] = item
-                part_of[key] = part
-            results.update((result.key, result) for result in unit.status.record_sets)
-            if unit.status.observed_generation == unit.meta.generation:
-                observed_parts.add(part)
-        return cls(items, part_of, results, frozenset(observed_parts))
+    def updated(self, units: Sequence[ZoneUnit]) -> tuple[MergedZoneUnit, set[ObjectKey]]:
+        """Return the view of `units` and the keys whose item or result may differ. Only changed parts are read."""
+        shared = set(map(id, units)).intersection(map(id, self.units))
+        if len(shared) == len(units) == len(self.units) and not self._has_duplicates:
+            return self, set()
+        merged, keys = self._merge(units, shared)
+        if self._has_duplicates or merged._has_duplicates:
+            return self._merge(units, ())
+        return merged, {
+            key
+            for key in keys
+            if merged.items.get(key) is not self.items.get(key) or merged.results.get(key) is not self.results.get(key)
+        }
+
+    def _merge(self, units: Sequence[ZoneUnit], shared: Collection[int]) -> tuple[MergedZoneUnit, set[ObjectKey]]:
+        items, part_of, results = dict(self.items), dict(self.part_of), dict(self.results)
+        old, new = ([unit for unit in each if id(unit) not in shared] for each in (self.units, units))
+        old_items = {item.key for unit in old for item in unit.spec.record_sets}
+        old_results = {result.key for unit in old for result in unit.status.record_sets}
+        new_items = {item.key: item for unit in new for item in unit.spec.record_sets}
+        new_results = {result.key: result for unit in new for result in unit.status.record_sets}
+        for key in old_items - new_items.keys():
+            del items[key], part_of[key]
+        for key in old_results - new_results.keys():
+            del results[key]
+        items |= new_items
+        results |= new_results
+        part_of |= {item.key: unit.spec.part for unit in new for item in unit.spec.record_sets}
+        delegations = {key: item for key, item in self.delegations.items() if key not in old_items}
+        delegations |= {key: item for key, item in new_items.items() if item.type is RecordType.NS}
+        observed = frozenset(
+            unit.spec.part for unit in units if unit.status.observed_generation == unit.meta.generation
+        )
+        merged = MergedZoneUnit(items, part_of, results, observed, delegations, tuple(units))
+        return merged, old_items.union(old_results, new_items, new_results)
+
+    @property
+    def _has_duplicates(self) -> bool:
+        """Whether several parts mention one RecordSet, which can happen after a restore."""
+        listed = sum(len(unit.spec.record_sets) + len(unit.status.record_sets) for unit in self.units)
+        return listed != len(self.items) + len(self.results)
 
     def with_items(self, changed: Mapping[ObjectKey, UnitRecordSet]) -> MergedZoneUnit:
         """Return a copy with the given items replaced."""
@@ -88,6 +115,8 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
 MAX_PART_BYTES: Final = 700 * 1024
 MAX_SHARED_PART_BYTES: Final = 1024 * 1024
 """The size to which a part may grow to keep the types of a name together, so that one write can replace them all."""
+MAX_PART_ITEMS: Final = 128
+"""The API server and every watcher process a whole part for each edit. A part that is already larger stays valid."""
 
 # Fixed JSON overhead per item: spec keys, a result with two conditions, and the managedFields of both.
 _SPEC_BYTES: Final = 160
@@ -96,10 +125,12 @@ _MANAGED_FIELDS_BYTES: Final = 760
 _FIXED_BYTES: Final = _SPEC_BYTES + _RESULT_BYTES + _MANAGED_FIELDS_BYTES
 
 
-def assign_parts(items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int]) -> dict[int, list[UnitRecordSet]]:
+def assign_parts(
+    items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int], unchanged: Iterable[ZoneUnitSpec] = ()
+) -> dict[int, list[UnitRecordSet]]:
     """Group items by part number. Existing items stay in their `current` part and new ones are placed first-fit.
 
-    Empty parts are omitted, except part 0.
+    `items` omits the content of the `unchanged` parts. Empty parts are omitted from the result, except part 0.
     """
     parts: dict[int, list[UnitRecordSet]] = {0: []}
     additions = []
@@ -108,9 +139,13 @@ def assign_parts(items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int
             parts.setdefault(part, []).append(item)
         else:
             additions.append(item)
-    if additions:
-        _first_fit(additions, parts)
-    return {part: sorted(parts[part], key=lambda item: item.key) for part in sorted(parts)}
+    # A replacement joins the part of the item that it replaces, even a full one, so that one write carries both.
+    vacated = {item.name: part for part in sorted(parts) for item in parts[part] if item.deletion_requested}
+    changed = {part for part, members in parts.items() if members}
+    parts |= {spec.part: list(spec.record_sets) for spec in unchanged if spec.record_sets}
+    for part in changed | _first_fit(additions, parts, vacated):
+        parts[part].sort(key=lambda item: item.key)
+    return dict(sorted(parts.items()))
 
 
 def estimate_size_bytes(item: UnitRecordSet) -> int:
@@ -121,23 +156,35 @@ def estimate_size_bytes(item: UnitRecordSet) -> int:
     return _FIXED_BYTES + len(item.record_set_namespace) + len(item.record_set_name) + len(item.name) + payload + opaque
 
 
-def _first_fit(additions: Iterable[UnitRecordSet], parts: dict[int, list[UnitRecordSet]]) -> None:
-    used = {part: sum(map(estimate_size_bytes, items)) for part, items in parts.items()}
-    # A replacement joins the part of the item that it replaces, even a full one, so that one write carries both.
-    vacated = {item.name: part for part in sorted(parts) for item in parts[part] if item.deletion_requested}
-    homes = {item.name: part for part in sorted(parts) for item in parts[part]}
+def _first_fit(
+    additions: Collection[UnitRecordSet], parts: dict[int, list[UnitRecordSet]], vacated: Mapping[str, int]
+) -> set[int]:
+    """Append the additions to `parts` and return the numbers of the parts that grew."""
+    used: dict[int, int] = {}
+
+    def used_bytes(part: int) -> int:
+        if part not in used:
+            used[part] = sum(map(estimate_size_bytes, parts.get(part, ())))
+        return used[part]
+
+    names = {item.name for item in additions}
+    homes = {item.name: part for part in sorted(parts) if names for item in parts[part] if item.name in names}
+    grown = set()
     for item in additions:
         size = estimate_size_bytes(item)
         part = vacated.get(item.name)
-        if part is None and item.name in homes and used[homes[item.name]] + size <= MAX_SHARED_PART_BYTES:
+        if part is None and item.name in homes and used_bytes(homes[item.name]) + size <= MAX_SHARED_PART_BYTES:
             part = homes[item.name]
         if part is None:
-            part = next((part for part in sorted(used) if used[part] + size <= MAX_PART_BYTES), None)
+            candidates = (part for part in sorted(parts) if len(parts[part]) < MAX_PART_ITEMS)
+            part = next((part for part in candidates if used_bytes(part) + size <= MAX_PART_BYTES), None)
         if part is None:
-            part = next(number for number in range(len(used) + 1) if number not in used)
+            part = next(number for number in range(len(parts) + 1) if number not in parts)
+        used[part] = used_bytes(part) + size
         parts.setdefault(part, []).append(item)
         homes[item.name] = part
-        used[part] = used.get(part, 0) + size
+        grown.add(part)
+    return grown
 
 
 _ITEM_INDEX: Final = re.compile(r"spec\.recordSets\[(\d+)\]")

@@ -35,6 +35,7 @@ from controllers.providers.shared.status import (
     ItemResult,
     ProviderFields,
     StatusDelay,
+    StatusUpdate,
     ZoneResult,
     ZoneUnitItem,
     build_condition,
@@ -97,8 +98,9 @@ RelatedObjectFunc = Callable[[ObjectKey], ObjectReference]
 
 @dataclass(slots=True)
 class _ReportState:
-    """Per-zone timers, which are safe to lose."""
+    """Per-zone timers and cached results, which are safe to lose."""
 
+    update: StatusUpdate | None = None
     delayed_since: dict[StatusDelay, float] = field(default_factory=dict)
     debouncer: Debouncer = field(default_factory=lambda: Debouncer(DEBOUNCE_FACTOR, MAX_DEBOUNCE_S))
 
@@ -149,7 +151,12 @@ class StatusReporter:
 
     def add_finalizers(self, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
         """Return the patches that add the provider's finalizer. Send them before creating any external resource."""
-        return [self._add_finalizer(part) for part in parts if not part.deleting]
+        return [
+            self._add_finalizer(part)
+            for part in parts
+            if not part.deleting
+            and not self._finalizers.latest(part.key, part.meta, PROVIDER_FINALIZER in part.meta.finalizers)
+        ]
 
     def save_state(self, main: ZoneUnit, unit_state: ProviderFields) -> list[PatchSequence]:
         """Return the patch that sets `status.provider.state`, to record an intent before a non-idempotent request.
@@ -176,8 +183,8 @@ class StatusReporter:
         current = [self.get_status(part) for part in parts]
         expired = {delay for delay, delay_s in self._delays_s.items() if delay_s <= 0}
         expired |= {delay for delay, since in state.delayed_since.items() if now - since >= self._delays_s[delay]}
-        update = compute_statuses(
-            parts, current, result, items, results, frozenset(expired), self._context.now_rfc3339()
+        update = state.update = compute_statuses(
+            parts, current, result, items, results, frozenset(expired), self._context.now_rfc3339(), state.update
         )
         state.delayed_since = {delay: state.delayed_since.get(delay, now) for delay in update.delays}
 
@@ -186,7 +193,11 @@ class StatusReporter:
             if self.get_status(part) is not old:
                 state.debouncer.record_run(now, self._context.now())
 
-        return [patch(part, old) for part, old in zip(parts, current, strict=True) if not is_drained(part)]
+        return [
+            patch(part, old)
+            for part, old in zip(parts, current, strict=True)
+            if part.spec.part not in update.converged and not is_drained(part)
+        ]
 
     def finalize_drained(self, parts: Iterable[ZoneUnit]) -> list[PatchSequence]:
         """Return the patches that remove the finalizer from empty, terminating parts other than part 0."""
@@ -216,8 +227,6 @@ class StatusReporter:
         return self._states.setdefault(zone, _ReportState())
 
     def _add_finalizer(self, part: ZoneUnit) -> PatchSequence:
-        if self._finalizers.latest(part.key, part.meta, PROVIDER_FINALIZER in part.meta.finalizers):
-            return
         if part.meta.finalizers:
             operations: list[PatchOperation] = [
                 {"op": "test", "path": FINALIZERS_PATH, "value": list(part.meta.finalizers)},

@@ -144,8 +144,12 @@ class ZoneResult:
 
 @dataclass(slots=True)
 class StatusUpdate:
-    """The new statuses by part number, and the delays in effect."""
+    """The new statuses by part number, and the delays in effect.
 
+    `converged` holds the inputs of each part that is fully programmed and whose status did not change.
+    """
+
+    converged: dict[int, tuple[object, ...]] = field(default_factory=dict)
     statuses: dict[int, ZoneUnitStatus] = field(default_factory=dict)
     delays: set[StatusDelay] = field(default_factory=set)
 
@@ -158,24 +162,39 @@ def compute_statuses(
     results: Sequence[Sequence[ItemResult]],
     expired: frozenset[StatusDelay],
     now: str,
+    previous: StatusUpdate | None = None,
 ) -> StatusUpdate:
-    """Compute each part's next status. Delays in `expired` no longer suppress conditions."""
+    """Compute each part's next status. Delays in `expired` no longer suppress conditions.
+
+    Parts that were converged in the `previous` update are skipped if their inputs are the same.
+    """
     update = StatusUpdate()
     total = ConditionAggregator()
     total.add(None, zone.programmed)
-    for part_items, part_results in zip(items, results, strict=True):
+    pending = []
+    for inputs in zip(parts, current, map(tuple, items), map(tuple, results), strict=True):
+        unit, status, part_items, part_results = inputs
+        if previous is not None and previous.converged.get(unit.spec.part) == inputs:
+            update.converged[unit.spec.part], update.statuses[unit.spec.part] = inputs, status
+            total.targets += len(part_items)
+            continue
+        pending.append(inputs)
         for item, result in zip(part_items, part_results, strict=True):
             if not result.deleted:
                 total.add(item.key, result.programmed)
     # Build part 0 last, because its aggregate condition depends on the delays of all parts.
-    for unit, status, part_items, part_results in reversed(list(zip(parts, current, items, results, strict=True))):
+    for inputs in reversed(pending):
+        unit, status, part_items, part_results = inputs
         part = _PartStatusBuilder(unit, status, expired, now)
         part.set_items(part_items, part_results)
         if unit.spec.part == 0:
             part.set_zone(zone)
             part.set_aggregate(total.result(zone.programmed), delayed=bool(update.delays | part.delays))
-        update.statuses[unit.spec.part] = part.build()
+        new = update.statuses[unit.spec.part] = part.build()
         update.delays |= part.delays
+        programmed = (each.programmed.status is ConditionStatus.TRUE and not each.deleted for each in part_results)
+        if unit.spec.part and new == status and all(programmed):
+            update.converged[unit.spec.part] = inputs
     return update
 
 

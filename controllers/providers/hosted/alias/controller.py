@@ -22,7 +22,7 @@ from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Q
 from controllers.probe.client import TIMEOUT_S, BoundedDnsClient, DnsClient
 from controllers.probe.delegation import system_resolvers
 from controllers.providers.hosted.config import Intervals
-from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, RecordKey, build_desired
+from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, NameCache, build_desired
 from controllers.runtime.controller import Controller, Requeue
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
@@ -96,6 +96,8 @@ class _ZoneAliases:
     resolvers: tuple[Address, ...] | None
     targets: dict[str, _Target] = field(default_factory=dict)
     parts: tuple[DesiredRecordSets, ...] = ()
+    target_names: NameCache = field(default_factory=lambda: NameCache(_alias_target))
+    address_owners: tuple[NameCache, ...] = field(default_factory=lambda: tuple(map(_owners_of, ADDRESS_TYPES)))
     resolved: tuple[DesiredRecordSets, ...] | None = None
 
 
@@ -123,15 +125,16 @@ class AliasResolver:
         if zone is None or zone.resolvers != resolvers:
             zone = self._zones[key] = _ZoneAliases(resolvers)
         if zone.resolved is None or zone.parts != parts:
-            names = {name for items in parts for item in items if (name := _alias_target(item))}
+            by_part = zone.target_names.get(parts)
+            names = set[str]().union(*by_part)
             if names - zone.targets.keys():
                 self.controller.enqueue(key)
             zone.targets = {name: zone.targets.get(name) or _Target() for name in names}
             zone.parts = zone.resolved = parts
             if names:
-                declared = {item.record_key for items in parts for item in items if not item.source.deletion_requested}
                 zone.resolved = tuple(
-                    tuple(_with_addresses(item, domain, zone, declared) for item in items) for items in parts
+                    tuple(_with_addresses(item, domain, zone) for item in items) if targets else items
+                    for items, targets in zip(parts, by_part, strict=True)
                 )
         return zone.resolved
 
@@ -163,9 +166,13 @@ def _alias_target(item: DesiredRecordSet) -> str | None:
     return None
 
 
-def _with_addresses(
-    item: DesiredRecordSet, domain: Fqdn, zone: _ZoneAliases, declared: set[RecordKey]
-) -> DesiredRecordSet:
+def _owners_of(kind: RecordType) -> NameCache:
+    return NameCache(
+        lambda item: item.source.name if item.source.type is kind and not item.source.deletion_requested else None
+    )
+
+
+def _with_addresses(item: DesiredRecordSet, domain: Fqdn, zone: _ZoneAliases) -> DesiredRecordSet:
     name, source = _alias_target(item), item.source
     if not name:
         return item
@@ -185,7 +192,7 @@ def _with_addresses(
     elif lookup.addresses:
         body = {source.type.field: source.type.model.build_body(lookup.addresses)}
         return replace(build_desired(source.model_copy(update=body), domain), source=source)
-    elif all(RecordKey(source.name, each) in declared for each in ADDRESS_TYPES):
+    elif all(any(source.name in names for names in each.get(zone.parts)) for each in zone.address_owners):
         return replace(item, entry=None, error="")
     else:
         problem = condition_false(

@@ -302,7 +302,8 @@ class SnapshotPublisher:
         history = await self._sync_history(view, decision, state, items)
         frozen = decision.action is PublishAction.FREEZE
         hosts = in_zone_name_servers(decision.header) if decision.header is not None else frozenset()
-        items = reject_dangling_replacements(items, history.entries or {}, Fqdn(main.spec.zone.domain_name), hosts)
+        if state.has_cname_replacement(items):
+            items = reject_dangling_replacements(items, history.entries or {}, Fqdn(main.spec.zone.domain_name), hosts)
         if history.entries is None and needs_base(items, frozen, hosts):
             return PublishResult(view.manifest, None, UNKNOWN_BASE)
         content = state.get_content(items, history.entries or {}, frozen, hosts)
@@ -455,6 +456,8 @@ class SnapshotPublisher:
         discarded = self._serials.discarded_serial(existing, recovered=history.generation is None) if existing else None
         if existing is not None and same and intact and discarded is None:
             history.uid, history.generation = existing.meta.uid, existing.meta.generation
+            if history.entries is not None:
+                history.entries = layout.entries  # They are equal, and identical entries are cheaper to compare.
             return existing
         previous = existing.spec.serial if existing is not None else history.serial
         domain = main.spec.zone.domain_name

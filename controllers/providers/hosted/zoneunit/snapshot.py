@@ -5,7 +5,8 @@ A RecordSet that becomes invalid or disallowed keeps its last published records.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import weakref
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, NamedTuple
@@ -22,7 +23,7 @@ from zonemodel.model import encode_canonical
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, to_wire, validate_name_length
 from zonemodel.records import RecordType, body_field, encode_bodies
 from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
-from zonemodel.snapshot import page_count_for, page_name, paginate, record_sets_digest, snapshot_digest
+from zonemodel.snapshot import page_count_for, page_digest, page_index, page_name, snapshot_digest
 
 DEFAULT_TTL_S: Final = 300
 
@@ -66,6 +67,21 @@ class DesiredRecordSet:
 DesiredRecordSets = tuple[DesiredRecordSet, ...]
 
 
+class NameCache:
+    """The non-empty results of `select` for each part's items. A part is scanned only if it is a new object."""
+
+    def __init__(self, select: Callable[[DesiredRecordSet], str | None]) -> None:
+        self._select = select
+        self._parts: dict[int, tuple[DesiredRecordSets, set[str]]] = {}
+
+    def get(self, parts: tuple[DesiredRecordSets, ...]) -> list[set[str]]:
+        self._parts = {
+            id(items): self._parts.get(id(items)) or (items, set(filter(None, map(self._select, items))))
+            for items in parts
+        }
+        return [self._parts[id(items)][1] for items in parts]
+
+
 def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     """Convert and validate a ZoneUnit item, since one invalid entry would make servers reject the whole snapshot."""
     record_key = RecordKey(source.name, source.type)
@@ -93,6 +109,20 @@ NameServerHosts = frozenset[OwnerName]
 SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
 
 
+class _DerivedEntries(dict[RecordKey, SnapshotEntry]):
+    """A modified copy of `parent` that knows which keys differ, so that comparing the two needs no scan."""
+
+    def __init__(self, parent: SnapshotEntries, stale: set[RecordKey], updates: SnapshotEntries) -> None:
+        super().__init__(parent)
+        self.parent = weakref.ref(parent) if isinstance(parent, _DerivedEntries) else lambda: None
+        self.changed = [key for key in stale.union(updates) if parent.get(key) != updates.get(key)]
+        for key in self.changed:
+            if key in updates:
+                self[key] = updates[key]
+            else:
+                del self[key]
+
+
 class Disposition(Enum):
     """The treatment of a RecordSet in a snapshot."""
 
@@ -112,6 +142,8 @@ class SnapshotContent:
     dispositions: tuple[tuple[Disposition, ...], ...]
     blockers: Mapping[ObjectKey, ObjectKey] = field(default_factory=dict)
     """The invalid replacement of each terminating RecordSet whose records are kept."""
+    names: tuple[frozenset[str], ...] = ()
+    """The owner names in each part."""
 
 
 def needs_base(parts: Iterable[DesiredRecordSets], frozen: bool, hosts: NameServerHosts = frozenset()) -> bool:
@@ -161,7 +193,8 @@ def build_content(
     if unresolved := {item.source.name for item in _active_items(parts) if item.unresolved and item.source.allowed}:
         cnames = [RecordKey(name, RecordType.CNAME) for name in unresolved - {key.name for key in entries}]
         entries.update({key: base[key] for key in cnames if key in base})
-    return SnapshotContent(entries, dispositions, blockers=blockers)
+    names = tuple(frozenset(item.record_key.name for item in items) for items in parts)
+    return SnapshotContent(entries, dispositions, blockers, names)
 
 
 def desired_entries(parts: Iterable[DesiredRecordSets]) -> SnapshotEntries:
@@ -226,7 +259,8 @@ class PagePlan:
 
     name: str
     digest: str
-    records: tuple[HostedRecordSet, ...]
+    index: int
+    size_bytes: int
     entries: tuple[SnapshotEntry, ...]
 
 
@@ -248,10 +282,13 @@ def build_layout(
     """Split entries into pages, reusing unchanged pages from `previous`. `page_count` is the current count."""
     if previous is not None and previous.entries is entries and previous.header == header:
         return previous
-    size_bytes = sum(len(entry.json) for entry in entries.values())
+    pages: tuple[PagePlan, ...] = ()
+    if previous is not None and 0 < page_count == previous.page_count:
+        pages = _update_pages(zone, previous.pages, page_count, changed_keys(previous.entries, entries), entries)
+    size_bytes = sum(page.size_bytes for page in pages) or sum(len(entry.json) for entry in entries.values())
     count = page_count_for(size_bytes, page_count)
-    buckets = paginate((entry.record for entry in entries.values()), max(count, 1))
-    pages = _build_pages(zone, buckets, entries, previous)
+    if count != page_count or not pages:
+        pages = _update_pages(zone, (), count, entries, entries)
     digest = snapshot_digest(
         header.domain_name, header.soa, header.name_servers, header.transfer, [page.digest for page in pages]
     )
@@ -265,21 +302,22 @@ def infer_page_count(referenced_pages: int) -> int:
     return 1 << (referenced_pages - 1).bit_length() if referenced_pages else 0
 
 
-def _build_pages(
-    zone: str, buckets: Iterable[Sequence[HostedRecordSet]], entries: SnapshotEntries, previous: SnapshotLayout | None
+def _update_pages(
+    zone: str, previous: Iterable[PagePlan], count: int, changed: Iterable[RecordKey], entries: SnapshotEntries
 ) -> tuple[PagePlan, ...]:
-    existing = {page.records[0].name: page for page in previous.pages} if previous is not None else {}
-    pages = []
-    for bucket in buckets:
-        records = tuple(bucket)
-        old = existing.get(records[0].name)
-        if old is not None and old.records == records:
-            pages.append(old)
-            continue
-        digest = record_sets_digest(records)
-        page_entries = tuple(entries[RecordKey(record.name, record.type)] for record in records)
-        pages.append(PagePlan(page_name(zone, digest), digest, records, page_entries))
-    return tuple(pages)
+    """Rebuild the pages that hold the `changed` keys. Empty pages are omitted."""
+    pages = {page.index: page for page in previous}
+    buckets: dict[int, set[RecordKey]] = {}
+    for key in changed:
+        buckets.setdefault(page_index(key.name, count), set()).add(key)
+    for index, keys in buckets.items():
+        if index in pages:
+            keys.update(entry.key for entry in pages.pop(index).entries)
+        if members := tuple(entries[key] for key in sorted(keys) if key in entries):
+            lines = [entry.json for entry in members]
+            digest = page_digest(lines)
+            pages[index] = PagePlan(page_name(zone, digest), digest, index, sum(map(len, lines)), members)
+    return tuple(pages[index] for index in sorted(pages))
 
 
 MAX_HISTORY: Final = 1024
@@ -331,7 +369,7 @@ class SnapshotHistory:
         if self.entries is None:
             self._min_revision = self.revision
         else:
-            self._changed_in.update(dict.fromkeys(_changed_keys(self.entries, entries), self.revision))
+            self._changed_in.update(dict.fromkeys(changed_keys(self.entries, entries), self.revision))
         named = frozenset(page_names)
         self._last_referenced.update(dict.fromkeys(self.page_names - named, self.revision - 1))
         published = [*self._revisions.pop(digest, ()), _Revision(self.generation or 0, self.revision)]
@@ -357,6 +395,12 @@ class SnapshotHistory:
         """Return the revision in which a record set was last added, changed or removed."""
         return max(self._changed_in.get(key, 0), self._min_revision)
 
+    def changed_after(self, revision: int) -> list[RecordKey] | None:
+        """Return the record sets that changed after a revision, or None if any may have."""
+        if revision < self._min_revision:
+            return None
+        return [key for key, number in self._changed_in.items() if number > revision]
+
     def last_referenced(self, page: str) -> int | None:
         """Return the last revision that referenced a page, or None if unknown."""
         return self._last_referenced.get(page)
@@ -375,8 +419,13 @@ class SnapshotHistory:
             }
 
 
-def _changed_keys(old: SnapshotEntries, new: SnapshotEntries) -> list[RecordKey]:
-    changed = [key for key, entry in new.items() if old.get(key) != entry]
+def changed_keys(old: SnapshotEntries, new: SnapshotEntries) -> list[RecordKey]:
+    """Return the record sets that were added, changed or removed."""
+    if old is new:
+        return []
+    if isinstance(new, _DerivedEntries) and new.parent() is old:
+        return new.changed
+    changed = [key for key, entry in new.items() if (before := old.get(key)) is not entry and before != entry]
     return changed + [key for key in old if key not in new]
 
 
@@ -386,22 +435,56 @@ MAX_PUBLISH_DEBOUNCE_S: Final = 0.5
 
 @dataclass(slots=True)
 class CachedContent:
-    """The last computed content and its inputs."""
+    """The content for the last inputs. Names do not affect each other, so only those in changed parts are rebuilt."""
 
-    parts: tuple[DesiredRecordSets, ...]
-    base: SnapshotEntries
     frozen: bool
     hosts: NameServerHosts
-    uses_base: bool
-    content: SnapshotContent
+    content: SnapshotContent = field(default_factory=lambda: SnapshotContent({}, ()))
+    _parts: tuple[DesiredRecordSets, ...] = ()
+    _base: SnapshotEntries | None = None
+    _uses_base: set[str] = field(default_factory=set)
 
-    def matches(
-        self, parts: tuple[DesiredRecordSets, ...], base: SnapshotEntries, frozen: bool, hosts: NameServerHosts
-    ) -> bool:
-        """Return whether the inputs are unchanged. Parts are cached, so they are compared by identity."""
-        if (frozen, hosts) != (self.frozen, self.hosts) or (self.uses_base and base is not self.base):
-            return False
-        return len(parts) == len(self.parts) and all(a is b for a, b in zip(parts, self.parts, strict=True))
+    def update(self, parts: tuple[DesiredRecordSets, ...], base: SnapshotEntries) -> None:
+        """Make `content` equal to the result of `build_content`. Parts are cached, so they are compared by identity."""
+        if list(map(id, parts)) == list(map(id, self._parts)) and (base is self._base or not self._uses_base):
+            return
+        old = self.content
+        old_names = dict(zip(map(id, self._parts), old.names, strict=True))
+        shared = old_names.keys() & map(id, parts)
+        stale = [item for items in (*self._parts, *parts) if id(items) not in shared for item in items]
+        dirty = self._uses_base.union(item.record_key.name for item in stale)
+        selected = [
+            ()
+            if id(items) in shared and dirty.isdisjoint(old_names[id(items)])
+            else tuple(item for item in items if item.record_key.name in dirty)
+            for items in parts
+        ]
+        new = build_content(selected, base, self.frozen, self.hosts)
+        rebuilt = [item for items in selected for item in items]
+        keys = {item.record_key for item in (*stale, *rebuilt)}
+        keys.update(RecordKey(name, RecordType.CNAME) for name in self._uses_base)  # Kept for an unresolved alias.
+        entries = _DerivedEntries(old.entries, keys, new.entries)
+        self.content = SnapshotContent(
+            entries if entries.changed else old.entries,
+            tuple(self._merge_dispositions(parts, new, dirty)),
+            new.blockers,
+            tuple(old_names.get(id(items), names) for items, names in zip(parts, new.names, strict=True)),
+        )
+        self._parts, self._base = parts, base
+        self._uses_base = {item.record_key.name for item in rebuilt if self.frozen or _is_blocked(item, self.hosts)}
+
+    def _merge_dispositions(
+        self, parts: tuple[DesiredRecordSets, ...], new: SnapshotContent, dirty: set[str]
+    ) -> Iterator[tuple[Disposition, ...]]:
+        known = dict(zip(map(id, self._parts), self.content.dispositions, strict=True))
+        for items, rebuilt in zip(parts, new.dispositions, strict=True):
+            before, updates = known.get(id(items), rebuilt), iter(rebuilt)
+            pairs = zip(items, before, strict=True)
+            yield (
+                tuple(next(updates) if item.record_key.name in dirty else each for item, each in pairs)
+                if rebuilt
+                else before
+            )
 
 
 @dataclass(slots=True)
@@ -415,15 +498,29 @@ class ZoneCache:
     unreferenced_since: dict[str, float] = field(default_factory=dict)
     cached_content: CachedContent | None = None
     debouncer: Debouncer = field(default_factory=lambda: Debouncer(PUBLISH_DEBOUNCE_FACTOR, MAX_PUBLISH_DEBOUNCE_S))
+    _vacated: NameCache = field(
+        default_factory=lambda: NameCache(lambda item: item.source.name if item.source.deletion_requested else None)
+    )
+    _cnames: NameCache = field(
+        default_factory=lambda: NameCache(
+            lambda item: item.source.name if item.source.cname and not item.source.deletion_requested else None
+        )
+    )
+
+    def has_cname_replacement(self, parts: tuple[DesiredRecordSets, ...]) -> bool:
+        """Return whether a CNAME shares its name with a terminating item."""
+        vacated = set[str]().union(*self._vacated.get(parts))
+        return not all(map(vacated.isdisjoint, self._cnames.get(parts)))
 
     def get_content(
         self, parts: tuple[DesiredRecordSets, ...], base: SnapshotEntries, frozen: bool, hosts: NameServerHosts
     ) -> SnapshotContent:
-        """Return the next snapshot's content, rebuilding it only if the inputs changed."""
-        if self.cached_content is None or not self.cached_content.matches(parts, base, frozen, hosts):
-            content = build_content(parts, base, frozen, hosts)
-            self.cached_content = CachedContent(parts, base, frozen, hosts, needs_base(parts, frozen, hosts), content)
-        return self.cached_content.content
+        """Return the next snapshot's content, rebuilding only what has changed."""
+        cached = self.cached_content
+        if cached is None or (cached.frozen, cached.hosts) != (frozen, hosts):
+            cached = self.cached_content = CachedContent(frozen, hosts)
+        cached.update(parts, base)
+        return cached.content
 
     def forget_publication(self) -> None:
         self.history = self.layout = self.cached_content = None

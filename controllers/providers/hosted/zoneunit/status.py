@@ -20,6 +20,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     Disposition,
     SnapshotContent,
     SnapshotHistory,
+    changed_keys,
 )
 from controllers.providers.hosted.zoneunit.view import ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.status import ItemResult, ZoneResult, invalid_item_result
@@ -131,6 +132,7 @@ DUPLICATE: Final = ItemResult(
 CNAME_AT_NAME_SERVER: Final = invalid_item_result(
     "name: must not be a CNAME at, or a DNAME above, a name that the ZoneClass uses for a name server (RFC 2181 section 10.3)"
 )
+SERVED: Final = ItemResult(PROGRAMMED)
 DELETED: Final = ItemResult(PENDING, deleted=True)
 
 
@@ -149,10 +151,21 @@ def build_item_results(
     evaluator = _ItemEvaluator(
         content, history, rollout, blocked_reason, frozen=decision.action is PublishAction.FREEZE
     )
+    pending = _pending_names(content, history, rollout)
     return [
-        [evaluator.evaluate(item, disposition) for item, disposition in zip(items, dispositions, strict=True)]
-        for items, dispositions in zip(parts, content.dispositions, strict=True)
+        [SERVED] * len(items)
+        if pending is not None and pending.isdisjoint(names) and dispositions.count(Disposition.SERVED) == len(items)
+        else [evaluator.evaluate(item, disposition) for item, disposition in zip(items, dispositions, strict=True)]
+        for items, dispositions, names in zip(parts, content.dispositions, content.names, strict=True)
     ]
+
+
+def _pending_names(content: SnapshotContent, history: SnapshotHistory, rollout: RolloutStatus) -> set[str] | None:
+    """Return the names whose desired records are not served everywhere yet, or None if that may be any name."""
+    recent = history.changed_after(rollout.served_revision)
+    if recent is None or history.entries is None or rollout.record_condition(rollout.served_revision) is not PROGRAMMED:
+        return None
+    return {key.name for key in (*recent, *changed_keys(history.entries, content.entries))}
 
 
 def build_zone_result(

@@ -10,7 +10,7 @@ from typing import Final
 from pydantic import ValidationError
 
 from controllers.api.group import GROUP
-from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, SnapshotLayout
+from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, SnapshotLayout, changed_keys
 from controllers.providers.hosted.zoneunit.view import ManifestObject
 from controllers.providers.shared.ttl_history import (
     ANY_ADDRESS,
@@ -58,8 +58,8 @@ def build_annotations(
 def _replaced(
     spec: HostedZoneSpec | None, published: SnapshotEntries, layout: SnapshotLayout
 ) -> Iterator[tuple[str, int]]:
-    for key, entry in published.items():
-        if (new := layout.entries.get(key)) is not entry and new != entry and key.type in RESOLVING_TYPES:
+    for key in changed_keys(published, layout.entries):
+        if (entry := published.get(key)) is not None and key.type in RESOLVING_TYPES:
             # An alias can lead to any address.
             yield from ((address, entry.record.ttl) for address in record_addresses(entry.record) or (ANY_ADDRESS,))
     if spec is not None and spec.soa is not None:

@@ -6,7 +6,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.core.zoneunit.parts import MAX_PART_BYTES, assign_parts, build_item, estimate_size_bytes
+from controllers.core.zoneunit.parts import (
+    MAX_PART_BYTES,
+    MAX_PART_ITEMS,
+    assign_parts,
+    build_item,
+    estimate_size_bytes,
+)
 from kube.objects import ObjectKey
 from tests.controllers.core.build import record_set
 
@@ -66,5 +72,9 @@ def test_size_estimate_covers_json_and_overhead(kilobytes: int) -> None:
 def test_many_small_records_are_split_across_parts() -> None:
     items = [build_item(record_set(f"r{number}", f"w{number}")) for number in range(1000)]
     parts = assign_parts(items, {})
-    assert len(parts) == 2
-    assert max(map(len, parts.values())) < 600
+    assert list(map(len, parts.values())) == [MAX_PART_ITEMS] * 7 + [1000 % MAX_PART_ITEMS]
+
+
+def test_part_above_the_item_limit_keeps_its_items_and_takes_no_more() -> None:
+    *items, new = [build_item(record_set(f"r{number:03}", f"w{number}")) for number in range(500)]
+    assert assign_parts([*items, new], {item.key: 0 for item in items}) == {0: items, 1: [new]}

@@ -27,31 +27,31 @@ async def published(env: Harness, items: list[dict[str, Any]]) -> None:
 
 
 async def test_edit_replaces_only_affected_page(env: Harness) -> None:
-    items = [text(number) for number in range(600)]
+    items = [text(number) for number in range(100)]
     await published(env, items)
     before = await env.pages()
-    assert len(before) == 2
+    assert len(before) == 8
     items[7] = text(7, generation=2)
     await env.edit("zone", items)
     await env.wait_until(lambda: env.is_programmed("zone", "t7", generation=2))
 
     async def old_pages_deleted() -> bool:
-        return len(await env.pages()) == 2
+        return len(await env.pages()) == 8
 
     await env.wait_until_async(old_pages_deleted)
     after = await env.pages()
-    assert len(after & before) == 1
+    assert len(after & before) == 7
     hosted = await env.hosted("zone")
     assert hosted is not None
     assert {page["name"] for page in hosted["spec"]["pages"]} == after
     assert "recordSets" not in hosted["spec"]
     served = env.servers["ns-a"].records(ZONE)
-    assert len(served) == 600
+    assert len(served) == 100
     assert served["t7", "TXT"].txt.values[0].startswith("7.2 ")
 
 
 async def test_old_page_is_kept_while_a_server_lags(env: Harness) -> None:
-    items = [text(number) for number in range(200)]
+    items = [text(number) for number in range(50)]
     await published(env, items)
     before = await env.pages()
     env.servers["ns-b"].paused = True
@@ -63,19 +63,19 @@ async def test_old_page_is_kept_while_a_server_lags(env: Harness) -> None:
     await env.wait_until(lambda: env.is_programmed("zone", "t0", generation=2))
 
     async def old_pages_deleted() -> bool:
-        return not before & await env.pages()
+        return len(before - await env.pages()) == 1
 
     await env.wait_until_async(old_pages_deleted)
 
 
 async def test_deleted_page_is_recreated(env: Harness) -> None:
-    await published(env, [text(number) for number in range(200)])
-    (page,) = await env.pages()
+    await published(env, [text(number) for number in range(50)])
+    pages = await env.pages()
     serials = list(env.servers["ns-a"].serials)
-    await env.client.delete(env.hosted_ref, namespace=TEAM, name=page)
+    await env.client.delete(env.hosted_ref, namespace=TEAM, name=min(pages))
 
     async def is_back() -> bool:
-        return await env.pages() == {page}
+        return await env.pages() == pages
 
     await env.wait_until_async(is_back)
     await env.wait_until_idle()
@@ -83,7 +83,7 @@ async def test_deleted_page_is_recreated(env: Harness) -> None:
 
 
 async def test_restart_of_a_paged_zone_writes_nothing(env: Harness) -> None:
-    await published(env, [text(number) for number in range(600)])
+    await published(env, [text(number) for number in range(100)])
     await env.wait_until_idle()
     hosted, pages = await env.hosted("zone"), await env.pages()
     await env.stop("manager")
@@ -94,15 +94,15 @@ async def test_restart_of_a_paged_zone_writes_nothing(env: Harness) -> None:
 
 
 async def test_shrunk_zone_is_stored_inline(env: Harness) -> None:
-    await published(env, [text(number) for number in range(200)])
-    await env.edit("zone", [text(number) for number in range(20)])
+    await published(env, [text(number) for number in range(50)])
+    await env.edit("zone", [text(number) for number in range(10)])
 
     async def is_inline() -> bool:
         hosted = await env.hosted("zone")
         return hosted is not None and "pages" not in hosted["spec"] and not await env.pages()
 
     await env.wait_until_async(is_inline)
-    assert len(env.servers["ns-a"].records(ZONE)) == 20
+    assert len(env.servers["ns-a"].records(ZONE)) == 10
 
 
 async def test_multi_part_zone_is_published_with_status_per_part(env: Harness) -> None:
@@ -139,7 +139,7 @@ async def test_empty_part_is_finalized(env: Harness) -> None:
 async def test_zone_deletion_finalizes_all_parts(env: Harness) -> None:
     await env.start_servers("ns-a")
     await env.zone_class()
-    await env.unit("zone", [text(number) for number in range(200)], parts=(1,))
+    await env.unit("zone", [text(number) for number in range(50)], parts=(1,))
     await env.unit("zone", [item("mail")], part=1)
     await env.wait_until(lambda: env.is_programmed("zone.part-1", "mail"))
     await env.client.delete(ZONE_UNITS, namespace=TEAM, name="zone.part-1")
