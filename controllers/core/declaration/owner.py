@@ -286,7 +286,7 @@ def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
 
 
 def find_related(items: Mapping[ObjectKey, UnitRecordSet], claims: Collection[RecordSet]) -> list[ObjectKey]:
-    """Return the items that OwnerIndex and OcclusionIndex need in order to check `claims`, in their original order.
+    """Return the items that OwnerIndex and OcclusionIndex need in order to check `claims`, sorted by key.
 
     These are the items at or above each name, those below a new NS or DNAME, the wildcards, and one item below each
     ancestor to show that the ancestor exists.
@@ -294,14 +294,14 @@ def find_related(items: Mapping[ObjectKey, UnitRecordSet], claims: Collection[Re
     above = {name for claim in claims for name in ancestors(claim.spec.name)}
     cuts = {claim.spec.name for claim in claims if claim.spec.type in (RecordType.NS, RecordType.DNAME)}
     if APEX in cuts or len(above) + len(cuts) > _MAX_SUBTREE_SCANS:
-        return list(items)
+        return sorted(items)
     existing = [item.name for item in items.values()]
     names = {APEX, *above, *(claim.spec.name for claim in claims)}
     for suffix in (f".{name}" for name in above):
         names.add(next((name for name in existing if name.endswith(suffix)), APEX))
     for suffix in (f".{name}" for name in cuts):
         names.update(name for name in existing if name.endswith(suffix))
-    return [key for key, name in zip(items, existing, strict=True) if name in names or "*" in name]
+    return sorted(key for key, name in zip(items, existing, strict=True) if name in names or "*" in name)
 
 
 def _conflict_result(existing: OwnedRecord, message: str) -> ConditionResult:

@@ -91,7 +91,7 @@ def build_item(claim: RecordSet, payloads: Mapping[str, Any] = NO_PAYLOADS) -> U
     # Every field that the spec shares with an item is copied; the model ignores the rest.
     return UnitRecordSet.model_validate(
         {
-            **vars(claim.spec),
+            **{name: value for name, value in vars(claim.spec).items() if value is not None},
             "record_set_namespace": claim.meta.namespace,
             "record_set_name": claim.meta.name,
             "observed_generation": claim.meta.generation,
