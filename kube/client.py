@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass
 from enum import StrEnum
 from types import TracebackType
@@ -167,7 +168,7 @@ class Client:
     """An API client, used as an async context manager. Failed requests always raise KubeError.
 
     `namespace` is empty for cluster-scoped resources and for lists across all namespaces. Methods that take an
-    object read the namespace and name from its metadata.
+    object read the namespace and name from its metadata. `max_requests` limits concurrent requests other than watches.
     """
 
     def __init__(
@@ -176,12 +177,14 @@ class Client:
         *,
         field_manager: str = "dns-api",
         connections: int = 64,
+        max_requests: int | None = None,
         timeout_s: float = 30.0,
         warn: WarningHandler | None = None,
     ) -> None:
         self._config = config
         self._field_manager = field_manager
         self._connections = connections
+        self._request_limit = asyncio.Semaphore(max_requests) if max_requests else nullcontext()
         self._timeout_s = timeout_s
         self._warn = warn
         self._transport: Transport | None = None
@@ -450,15 +453,16 @@ class Client:
         media_type: str | None = None,
         accept: str | None = None,
     ) -> dict[str, Any]:
-        response = await self._require_transport().request(
-            method,
-            path,
-            query,
-            timeout_s=self._timeout_s,
-            body=None if media_type is None else dump_json(body),
-            media_type=media_type,
-            accept=accept,
-        )
+        async with self._request_limit:
+            response = await self._require_transport().request(
+                method,
+                path,
+                query,
+                timeout_s=self._timeout_s,
+                body=None if media_type is None else dump_json(body),
+                media_type=media_type,
+                accept=accept,
+            )
         return _decode_response(response)
 
     def _require_transport(self) -> Transport:
