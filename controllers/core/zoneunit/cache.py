@@ -6,7 +6,7 @@ Informers replace objects and never mutate them, so an identical object is known
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, find_condition
@@ -23,6 +23,8 @@ from controllers.core.zoneunit.guard import GuardedChange
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
 from controllers.core.zoneunit.parts import MergedZoneUnit, build_item
 from kube.objects import ObjectKey
+from zonemodel.name import ancestors
+from zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +145,9 @@ class CompositionCache:
         """Return the combined view of the parts. RecordSets that changed parts or namespaces affect become pending."""
         before = self._merged
         self._merged, changed = before.updated(inputs.units)
-        self.mark_pending(changed if before.delegations == self._merged.delegations else self.converged)
+        self.mark_pending(changed)
+        if self.converged:
+            self.mark_pending(_affected_by_delegations(before, self._merged, changed))
         if relabeled := {
             name for name in self.namespaces if inputs.labels_of(name) != self._namespace_labels.get(name)
         }:
@@ -267,6 +271,22 @@ class CompositionCache:
         result = self._rules(first, other)
         self._pairs[first.key, other.key] = (first, other, result)
         return result
+
+
+def _affected_by_delegations(
+    old: MergedZoneUnit, new: MergedZoneUnit, changed: Iterable[ObjectKey]
+) -> Iterator[ObjectKey]:
+    """Yield the items that a changed delegation may hide or reveal: those below it, and possible glue below any cut."""
+    versions = ((old.delegations.get(key), new.delegations.get(key)) for key in changed)
+    names = {cut.name for before, after in versions if before != after for cut in (before, after) if cut is not None}
+    if not names:
+        return
+    cuts = names.union(cut.name for cut in new.delegations.values())
+    address_types = (RecordType.A, RecordType.AAAA)
+    for key, item in new.items.items():
+        above = cuts if item.type in address_types else names
+        if item.name in above or not above.isdisjoint(ancestors(item.name)):
+            yield key
 
 
 def _is_entry_valid(entry: _CacheEntry, claim: RecordSet, labels: Mapping[str, str] | None) -> bool:
