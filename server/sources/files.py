@@ -20,7 +20,7 @@ from zonemodel.zonefile.codec import ZoneFileError, read_zone_file
 from zonemodel.zonefile.reader import NO_ORIGIN
 
 _SUFFIX: Final = ".zone"
-_BATCH_S: Final = 0.005
+_BATCH_S: Final = 0.025
 """How long a thread keeps reading files. Switching threads takes longer than loading a small zone."""
 
 log = structlog.get_logger(__name__)
