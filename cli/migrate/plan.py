@@ -195,7 +195,7 @@ def plan_migration(zone: SourceZone, options: MigrationOptions) -> MigrationPlan
         aliases=[aliases[key] for key in static if key in aliases],
     )
     result = import_zone(selected, options.target)
-    warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.skipped)
+    warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.skipped if each.type in REGISTRY_TYPES)
     warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.changed)
     _add_adoption(result.manifests, options)
     if grants := _build_grants(domain, left, options):

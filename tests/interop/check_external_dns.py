@@ -1,0 +1,57 @@
+"""Compare dns-api with external-dns, and follow the migration guide.
+
+Builds external-dns in .tools unless DNS_API_EXTERNAL_DNS names a binary. The scenario then runs in a network namespace.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tools.process import ROOT
+
+VERSION = "v0.21.0"
+EXTERNAL_DNS = f"sigs.k8s.io/external-dns@{VERSION}"
+GATEWAY_API = "sigs.k8s.io/gateway-api@v1.5.1"
+
+
+def find_binary() -> Path:
+    if supplied := os.environ.get("DNS_API_EXTERNAL_DNS"):
+        return Path(supplied).resolve()
+    binary = ROOT / ".tools" / f"external-dns-{VERSION}" / "external-dns"
+    if not binary.exists():
+        environment = os.environ | {"GOBIN": str(binary.parent), "CGO_ENABLED": "0"}
+        # An unoptimized build takes less time and memory.
+        subprocess.run(["go", "install", "-gcflags=all=-N -l -dwarf=false", EXTERNAL_DNS], env=environment, check=True)
+    return binary
+
+
+def crd_directory(module: str) -> Path:
+    return Path(json.loads(subprocess.check_output(["go", "mod", "download", "-json", module]))["Dir"]) / "config/crd"
+
+
+@pytest.mark.timeout(5400)
+def test_dns_api_replaces_external_dns() -> None:
+    # external-dns reads TLSRoute v1alpha2, which only the experimental channel serves.
+    channel = crd_directory(GATEWAY_API) / "experimental"
+    crds = [
+        channel / f"gateway.networking.k8s.io_{each}.yaml"
+        for each in ("gateways", "httproutes", "grpcroutes", "tlsroutes")
+    ]
+    crds.append(crd_directory(EXTERNAL_DNS) / "standard")
+    inputs = {"DNS_API_EXTERNAL_DNS": str(find_binary()), "DNS_API_SOURCE_CRDS": ",".join(map(str, crds))}
+    command = [
+        sys.executable,
+        "-m",
+        "tests.cluster",
+        "-vv",
+        "--tb=short",
+        "--show-capture=stdout",
+        "tests/interop/external_dns/scenario.py",
+    ]
+    subprocess.check_call(command, cwd=ROOT, env=os.environ | inputs)

@@ -1,0 +1,297 @@
+"""external-dns and the dns-api chart on one kube-apiserver, with moto as Route 53."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import re
+import subprocess
+import time
+import uuid
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import boto3
+import pytest
+import yaml
+from moto.route53.models import Route53Backend
+from moto.server import ThreadedMotoServer
+
+from tests.cluster.installation import SETTINGS, Installation
+from tests.cluster.product import ClusterProduct
+from tests.controllers.providers.cloudflare import harness as cloudflare
+from tests.controllers.providers.cloudflare.fake.server import FakeCloudflare
+from tests.controllers.providers.route53 import harness as route53
+from tests.helm.rbac_proxy import background_loop
+from tests.interop.external_dns.workloads import (
+    CHANGED,
+    DIFFERENT,
+    DOMAIN,
+    NAMESPACES,
+    SAME,
+    hosts,
+    own_host,
+    service,
+    with_metadata,
+)
+from tests.standalone.kubectl.command import Command
+from tools.chart import BIN, Manifest
+from tools.control_plane import ControlPlane
+from tools.process import ROOT
+
+GUIDE = (ROOT / "docs/guides/migrate-from-external-dns.md").read_text()
+SOURCES = ("service", "ingress", "gateway-httproute", "gateway-grpcroute", "gateway-tlsroute", "crd")
+TIMEOUT_S = 120
+
+Records = dict[str, set[str]]
+
+
+def code_blocks(language: str) -> list[str]:
+    return re.findall(f"```{language}\n(.*?)```", GUIDE, re.DOTALL)
+
+
+def wait_until_equal(read: Callable[[], object], expected: object) -> None:
+    deadline = time.monotonic() + TIMEOUT_S
+    while (found := read()) != expected and time.monotonic() < deadline:
+        time.sleep(1)
+    assert found == expected
+
+
+class GuideInstallation(Installation):
+    """The chart with the guide's values, and the upstream CRDs of the sources."""
+
+    def __init__(self, plane: ControlPlane) -> None:
+        sources = yaml.safe_load(code_blocks("yaml")[0])["endpoint"]
+        values = (f"endpoint.{name}.enabled={json.dumps(each['enabled'])}" for name, each in sources.items())
+        super().__init__(plane, (*SETTINGS, *values))
+
+    def install(self) -> None:
+        super().install()
+        result = self.kubectl.run(
+            "apply", "--server-side", "--force-conflicts", "-f", os.environ["DNS_API_SOURCE_CRDS"]
+        )
+        assert result.code == 0, result
+        self.kubectl.ok("wait", "--for=condition=Established", "crd", "--all", "--timeout=60s")
+
+
+class Cluster:
+    def __init__(self, product: ClusterProduct) -> None:
+        self.product = product
+        self.kubectl = Command(BIN / "kubectl", product.data_dir)
+        self.aws = boto3.Session().client("route53", region_name="us-east-1")
+
+    def send(self, manifests: Iterable[Manifest], *arguments: str) -> None:
+        items = {"apiVersion": "v1", "kind": "List", "items": list(manifests)}
+        result = self.kubectl.run(*arguments, "-f", "-", stdin=json.dumps(items))
+        assert result.code == 0, result.stderr
+
+    def apply(self, *manifests: Manifest) -> None:
+        self.send(
+            ({key: each[key] for key in each.keys() - {"status"}} for each in manifests), "apply", "--server-side"
+        )
+        self.set_status(*manifests)
+
+    def set_status(self, *manifests: Manifest) -> None:
+        flags = ("--server-side", "--force-conflicts", "--subresource=status", "--field-manager=status")
+        if items := [with_metadata(each, annotations={}) for each in manifests if each.get("status")]:
+            self.send(items, "apply", *flags)
+
+    def create_hosted_zone(self) -> str:
+        """Create hosted zones until moto picks an ID that starts with Z, as real IDs do."""
+        while True:
+            created = self.aws.create_hosted_zone(Name=DOMAIN, CallerReference=str(uuid.uuid4()))
+            zone_id: str = created["HostedZone"]["Id"].rpartition("/")[2]
+            if zone_id.startswith("Z"):
+                return zone_id
+            self.aws.delete_hosted_zone(Id=zone_id)
+
+    def run_external_dns(self) -> str:
+        """Let external-dns fill a new hosted zone, and return the zone's ID."""
+        zone_id = self.create_hosted_zone()
+        flags = ["--once", "--provider=aws", f"--zone-id-filter={zone_id}", f"--kubeconfig={self.product.kubeconfig}"]
+        command = [os.environ["DNS_API_EXTERNAL_DNS"], *flags, *(f"--source={each}" for each in SOURCES)]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+        assert done.returncode == 0, done.stderr
+        return zone_id
+
+    def records(self, zone_id: str, *, registry: bool = False) -> Records:
+        """Return either the workloads' record sets or the TXT registry, by name."""
+        found: Records = {}
+        for page in self.aws.get_paginator("list_resource_record_sets").paginate(HostedZoneId=zone_id):
+            for each in page["ResourceRecordSets"]:
+                if alias := each.get("AliasTarget"):
+                    data = f"{alias['DNSName'].rstrip('.')} {alias['HostedZoneId']} {alias['EvaluateTargetHealth']}"
+                    data = data.replace(zone_id, "same-zone")
+                else:
+                    data = " ".join(
+                        [str(each["TTL"]), *sorted(value["Value"].rstrip(".") for value in each["ResourceRecords"])]
+                    )
+                if each["Type"] not in {"SOA", "NS"} and ("heritage=external-dns" in data) == registry:
+                    found.setdefault(each["Name"].rstrip(".").replace("\\052", "*"), set()).add(
+                        f"{each['Type']} {data}"
+                    )
+        return found
+
+    def record_sets(self) -> list[Manifest]:
+        return list(self.product.plane.request("GET", "/apis/dns.appthrust.io/v1alpha1/recordsets")["items"])
+
+    def wait_until_managed(self, records: Records) -> None:
+        """Wait until there is exactly one RecordSet for each record set, and all of them are programmed."""
+
+        def states() -> set[tuple[str, ...]]:
+            return {
+                (hosts(each["spec"]["name"]).removeprefix("@."), each["spec"]["type"], condition["reason"])
+                for each in self.record_sets()
+                for condition in each.get("status", {}).get("conditions", ())
+                if condition["type"] == "Programmed"
+                and condition["observedGeneration"] == each["metadata"]["generation"]
+            }
+
+        wait_until_equal(states, {(name, each.split()[0], "Programmed") for name in records for each in records[name]})
+
+    def shell(self, script: str) -> None:
+        own = {
+            "PATH": f"{BIN}:{os.environ['PATH']}",
+            "KUBECONFIG": str(self.product.kubeconfig),
+            "HOME": str(self.product.data_dir),
+        }
+        subprocess.run(
+            ["sh", "-ec", script], cwd=self.product.data_dir, env=os.environ | own, stderr=subprocess.STDOUT, check=True
+        )
+
+
+@pytest.fixture(scope="module")
+def history() -> Iterator[dict[str, list[set[str]]]]:
+    """Record each hosted zone's names after every batch. Also normalize names, which Route 53 does and moto does not."""
+    names: dict[str, list[set[str]]] = {}
+    original = Route53Backend.change_resource_record_sets
+
+    def change(backend: Route53Backend, zone_id: str, changes: list[dict[str, Any]]) -> None:
+        for each in changes:
+            each["ResourceRecordSet"]["Name"] = each["ResourceRecordSet"]["Name"].lower().replace("*", "\\052")
+        original(backend, zone_id, changes)
+        rrsets = backend.get_hosted_zone(zone_id).rrsets
+        names.setdefault(zone_id, []).append({each.name for each in rrsets if each.type not in {"SOA", "NS"}})
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Route53Backend, "change_resource_record_sets", change)
+        yield names
+
+
+@pytest.fixture(scope="module")
+def fake_cloudflare() -> Iterator[FakeCloudflare]:
+    with background_loop() as loop:
+        fake = asyncio.run_coroutine_threadsafe(FakeCloudflare().__aenter__(), loop).result(TIMEOUT_S)
+        yield fake
+        asyncio.run_coroutine_threadsafe(fake.__aexit__(), loop).result(TIMEOUT_S)
+
+
+@pytest.fixture(scope="module")
+def cluster(
+    tmp_path_factory: pytest.TempPathFactory, history: object, fake_cloudflare: FakeCloudflare
+) -> Iterator[Cluster]:
+    with ExitStack() as stack, pytest.MonkeyPatch.context() as patch:
+        moto = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
+        moto.start()
+        stack.callback(moto.stop)
+        aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{moto.get_host_and_port()[1]}", "AWS_REGION": "us-east-1"}
+        for name, value in (route53.runtime_credentials() | aws).items():
+            patch.setenv(name, value)
+        folder, programs = tmp_path_factory.mktemp("cluster"), Path(os.environ["DNS_API_KUBE_PROGRAMS"])
+        product = ClusterProduct(
+            folder,
+            programs,
+            options=["--route53-change-check-seconds=0.5", f"--cloudflare-api-url={fake_cloudflare.url}"],
+            installation=GuideInstallation,
+        )
+        stack.callback(product.stop)
+        product.start()
+        cluster = Cluster(product)
+        cluster.apply(*({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": each}} for each in NAMESPACES))
+        platform = (route53.identity(accountID="123456789012"), route53.zone_class("route53"))
+        cluster.apply(*(with_metadata(each, namespace="dns") for each in platform), *SAME)
+        yield cluster
+        assert product.logged_errors() == ""
+
+
+def test_same_objects_produce_the_same_records(cluster: Cluster) -> None:
+    examples = [example for example, _ in DIFFERENT.values()]
+    zone_id = cluster.create_hosted_zone()
+    zone = with_metadata(route53.zone(adopt=zone_id), namespace="dns")
+    selector = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "In", "values": NAMESPACES}]}
+    grant = {
+        "namespaces": {"selector": selector},
+        "records": [{"name": {"pattern": ".*"}, "types": ["A", "AAAA", "CNAME", "MX"]}],
+    }
+    zone["spec"] |= {"domainName": DOMAIN, "zoneClassRef": {"name": "route53"}, "allowedRecordSets": [grant]}
+    try:
+        cluster.apply(*examples, zone)
+        expected = cluster.records(cluster.run_external_dns())
+        assert len(expected) > 60
+        for case, (example, ours) in DIFFERENT.items():
+            name = own_host(example["metadata"]["name"])
+            assert f"| {case} |" in GUIDE
+            assert expected.pop(name, set()) != ours, f"{case} is not a difference"
+            expected |= {name: ours} if ours else {}
+        wait_until_equal(lambda: cluster.records(zone_id), expected)
+        cluster.wait_until_managed(expected)
+    finally:
+        cluster.send([zone, *examples], "delete")
+
+
+def test_guide_migrates_without_removing_a_name(cluster: Cluster, history: dict[str, list[set[str]]]) -> None:
+    zone_id = cluster.run_external_dns()
+    before, registry = cluster.records(zone_id), cluster.records(zone_id, registry=True)
+    names = history.pop(zone_id)[-1]
+    *steps, clean_up = (each.replace("Z0123456789", zone_id) for each in code_blocks("sh"))
+    for step in steps:
+        cluster.shell(step)
+    cluster.wait_until_managed(before)
+    cluster.shell(clean_up)
+    wait_until_equal(
+        lambda: [each["metadata"]["name"] for each in cluster.record_sets() if "adoption" in each["spec"]], []
+    )
+    cluster.wait_until_managed(before)
+    assert zone_id not in history, "adoption must not write any record"
+
+    cluster.set_status(*CHANGED)
+    after = cluster.records(cluster.run_external_dns())
+    assert sum(after[name] != before[name] for name in before) >= len(CHANGED)
+    wait_until_equal(lambda: cluster.records(zone_id), after)
+    cluster.wait_until_managed(after)
+    assert not {name for batch in history[zone_id] for name in names - batch}
+    assert cluster.records(zone_id, registry=True) == registry
+
+
+def test_cloudflare_records_pass_through_fixed_record_sets(
+    cluster: Cluster, fake_cloudflare: FakeCloudflare, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    state, name = fake_cloudflare.state, "www.example.net"
+    state.add_token(cloudflare.TOKEN, account := state.add_account())
+    zone_id = state.add_zone(account, "example.net")
+    state.add_record(zone_id, type="A", name=name, content="192.0.2.1", ttl=1, proxied=True)
+    entry = '"heritage=external-dns,external-dns/owner=default,external-dns/resource=service/shop/cdn"'
+    state.add_record(zone_id, type="TXT", name=f"a-{name}", content=entry, ttl=1)
+    monkeypatch.setenv("CLOUDFLARE_API_TOKEN", cloudflare.TOKEN)
+    monkeypatch.setenv("CLOUDFLARE_BASE_URL", fake_cloudflare.url)
+    cluster.kubectl.ok("create", "namespace", cloudflare.TEAM)
+    platform = (cloudflare.secret(), cloudflare.identity(), with_metadata(cloudflare.zone_class({}), name="cloudflare"))
+    cluster.apply(*(with_metadata(each, namespace=cloudflare.TEAM) for each in platform))
+    cluster.apply(service("cdn", "192.0.2.1", hostname=name, cloudflare_proxied="true"))
+
+    def addresses() -> list[tuple[str, bool]]:
+        return [
+            (each["content"], each["proxied"]) for each in list(state.records[zone_id].values()) if each["name"] == name
+        ]
+
+    migrate = f"dns-api migrate external-dns --zone example.net --cloudflare {zone_id} --plan -n {cloudflare.TEAM}"
+    cluster.shell(f"{migrate} | kubectl apply -f -; dns-api wait recordsets -n {cloudflare.TEAM}")
+    cluster.shell(f"{migrate} --leave-to-sources | kubectl apply -f -")
+    wait_until_equal(lambda: "RecordSetConflict" in json.dumps(cluster.record_sets()), True)
+    cluster.kubectl.ok("delete", "recordsets", "--all", "-n", cloudflare.TEAM)
+    assert addresses() == [("192.0.2.1", True)]
+    cluster.set_status(service("cdn", "192.0.2.2"))
+    wait_until_equal(addresses, [("192.0.2.2", True)])
