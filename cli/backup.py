@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import tempfile
 from collections.abc import Iterable
@@ -27,6 +28,7 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from kube.client import Client
 from kube.errors import NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -51,6 +53,7 @@ ADDED_SOURCES: Final = (
 SOURCES: Final = (SERVICES, GATEWAYS, HTTP_ROUTES, *ADDED_SOURCES)
 RESOURCES: Final = (
     NAMESPACES,
+    UPDATE_KEYS,
     SECRETS,
     PROVIDERS,
     ENDPOINT_PROVIDER_CAPABILITIES,
@@ -91,10 +94,16 @@ def backup_command(
 
 async def _backup(client: Client, file: Path) -> int:
     # Claims are read again so that a ZoneUnit never refers to one that was created while the backup ran.
-    objects = await read_objects(client, (*RESOURCES, RECORD_SETS, ZONES))
+    for _ in range(10):
+        objects = await read_objects(client, (*RESOURCES, RECORD_SETS, ZONES))
+        if not any(UNDO_ANNOTATION in obj["metadata"].get("annotations", ()) for obj in objects[RECORD_SETS].values()):
+            break
+        await asyncio.sleep(0.5)
+    else:
+        typer.echo("warning: the backup contains an unfinished dynamic update; check the update gateway", err=True)
     objects[SERVICES] = {key: obj for key, obj in objects[SERVICES].items() if _has_dns_annotation(obj)}
-    for key, identity in objects[CLOUDFLARE_IDENTITIES].items():
-        if name := identity["spec"].get("accessToken", {}).get("secretRef", {}).get("name"):
+    for key, obj in (*objects[CLOUDFLARE_IDENTITIES].items(), *objects[UPDATE_KEYS].items()):
+        if name := obj["spec"].get("accessToken", obj["spec"]).get("secretRef", {}).get("name"):
             with suppress(NotFound):
                 secret = await client.get(SECRETS, namespace=key.namespace, name=name)
                 objects[SECRETS][ObjectKey.parse(secret)] = secret
@@ -114,7 +123,7 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
             if ref != SECRETS:
                 objects[ref] |= {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
         except ResourceNotServed:
-            if ref.group == GROUP:
+            if ref.group == GROUP and ref != UPDATE_KEYS:
                 raise
     return objects
 
@@ -125,7 +134,7 @@ def load_backup(file: Path) -> Objects:
         content = orjson.loads(file.read_bytes())
         if content["format"] != FORMAT:
             raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-        saved = {ref.kind: [] for ref in ADDED_SOURCES} | content["objects"]
+        saved = {ref.kind: [] for ref in (*ADDED_SOURCES, UPDATE_KEYS)} | content["objects"]
         return {ref: {ObjectKey.parse(obj): obj for obj in saved[ref.kind]} for ref in RESOURCES}
     except (ValueError, LookupError, TypeError) as error:
         raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error

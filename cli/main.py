@@ -33,6 +33,7 @@ COMMANDS: Final = {
     "wait": ("cli.objects.wait", "Wait for a condition or for deletion."),
     "events": ("cli.objects.events", "List events."),
     "zone": ("cli.zone.command", "Import and export zone files."),
+    "key": ("cli.key", "Manage keys for dynamic updates (RFC 2136)."),
     "check-zone": ("cli.check_zone", "Check a zone file for errors."),
     "query": ("cli.query", "Query a name server, or compare two servers."),
     "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),
@@ -44,10 +45,11 @@ COMMANDS: Final = {
     "restore": ("cli.restore", "Restore a backup."),
     "server": ("cli.run.server", "Run the name server."),
     "manager": ("cli.run.manager", "Run the controller manager."),
+    "update-gateway": ("cli.run.update_gateway", "Run the gateway for dynamic updates."),
 }
 
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
-COMMAND_EXTRAS: Final = {"up": "standalone", "manager": "standalone"}
+COMMAND_EXTRAS: Final = {"up": "standalone", "manager": "standalone", "update-gateway": "standalone"}
 """Commands that use several extras, and the extra that installs all of them."""
 
 

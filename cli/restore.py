@@ -38,6 +38,7 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
+from controllers.api.update_key import UPDATE_KEYS
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef
@@ -197,6 +198,8 @@ async def _write_all(client: Client, backup: Objects, live: Objects) -> None:
         with suppress(NotFound):
             await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
         typer.echo(f"RecordSet {key} pruned")
+    for key in sorted(backup[UPDATE_KEYS].keys() - live[UPDATE_KEYS].keys()):
+        typer.echo(f"warning: UpdateKey {key} is valid again; delete it if it was revoked", err=True)
     for ref in (ZONES, ENDPOINT_RECORD_SETS):
         for key in sorted(live[ref].keys() - backup[ref].keys()):
             typer.echo(f"warning: {ref.kind} {key} is not in the backup and was kept", err=True)

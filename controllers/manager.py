@@ -9,33 +9,31 @@ import asyncio
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, closing, nullcontext
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final, TypeVar
 
 import structlog
 
 from controllers.api.group import (
-    NAMESPACES,
     PROVIDERS,
-    RECORD_SETS,
-    ZONE_CLASSES,
-    ZONE_UNITS,
     ZONES,
 )
 from controllers.api.provider import Provider, parse_provider
-from controllers.api.record_set import parse_record_set
 from controllers.api.zone import Zone, parse_zone
-from controllers.api.zone_class import parse_zone_class
-from controllers.api.zone_unit import ZoneUnitParser
 from controllers.apps.endpoint.conversion_api import AggregatedApi, ConversionApi, front_proxy_informer, watch_client_ca
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.apps.registry import AppsConfig, attach_apps
 from controllers.apps.shared.context import AppContext, AttachedApp
-from controllers.core.declaration.grant import evaluate_grants
+from controllers.apps.update.gateway import UpdateGateway
+from controllers.apps.update.view import UpdateContext
+from controllers.core.declaration.grant import evaluate_grants, has_grant
+from controllers.core.providercontract.contract import ContractCache
 from controllers.core.waiver.controller import WaiverReconciler
 from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailableError
 from controllers.core.webhook.server import WebhookConfig, WebhookServer
 from controllers.core.withdrawal.informer import WithdrawalInformers
 from controllers.core.zoneunit.controller import CoreReconciler
+from controllers.core.zoneunit.dry_run import find_rejection
 from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics
 from controllers.providers.registration import EnabledProvider, ProviderContext
@@ -46,7 +44,7 @@ from kube.client import Client
 from kube.errors import KubeError, NotFound, ResourceNotServed
 from kube.informer import Informer
 from kube.leader_election import LeaderElector
-from kube.objects import ObjectKey, ObjectMeta, ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 
 T = TypeVar("T")
 
@@ -84,7 +82,23 @@ class CachedReader:
 _log = structlog.get_logger(__name__)
 
 LEASE_NAME: Final = "dns-api-manager"
+UPDATE_LEASE_NAME: Final = "dns-api-update-gateway"
 READ_ERROR_POLL_S: Final = 2.0
+
+
+def build_update_gateway(client: Client, core: CoreInformers) -> UpdateGateway:
+    """Connect an update gateway to the core rules. Call this before starting the informers."""
+    context = UpdateContext(
+        client=client,
+        zones=core.zones,
+        record_sets=core.record_sets,
+        zone_units=core.zone_units,
+        namespaces=core.namespaces,
+        evaluate_grant=evaluate_grants,
+        has_grant=has_grant,
+        preview=partial(find_rejection, core, ContractCache()),
+    )
+    return UpdateGateway(context)
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,18 +122,7 @@ class Manager:
     def __init__(self, client: Client, config: ManagerConfig) -> None:
         self._client = client
         self._config = config
-        units = ZoneUnitParser()
-        self._core = CoreInformers(
-            providers=Informer(client, PROVIDERS, parse_provider),
-            zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
-            zones=Informer(client, ZONES, parse_zone),
-            record_sets=Informer(client, RECORD_SETS, parse_record_set),
-            zone_units=Informer(client, ZONE_UNITS, units),
-            namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
-            withdrawals=WithdrawalInformers.from_client(client),
-        )
-        self._core.register_indexes()
-        self._core.zone_units.subscribe(lambda change: units.forget(change.key) if change.new is None else None)
+        self._core = CoreInformers.from_client(client, WithdrawalInformers.from_client(client))
         self._recorder = EventRecorder(client, "dns-api", instance=config.identity)
         shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.zone_units)
         shared.register_indexes()
@@ -145,6 +148,10 @@ class Manager:
     def is_ready(self) -> bool:
         """Return whether the caches have synced and shutdown has not begun."""
         return self.synced.is_set() and not self._stopping
+
+    def attach_update_gateway(self) -> UpdateGateway:
+        """Create an update gateway that shares the manager's caches. Call this before `run`."""
+        return build_update_gateway(self._client, self._core)
 
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
         core, withdrawals = self._core, self._core.withdrawals
@@ -292,10 +299,7 @@ class Manager:
             yield self._front_proxy
 
     def _informers(self) -> Iterator[Informer[Any]]:
-        core = self._core
-        yield from (core.providers, core.zone_classes, core.zones, core.record_sets, core.zone_units, core.namespaces)
-        if core.withdrawals is not None:
-            yield from (core.withdrawals.claims, core.withdrawals.waivers)
+        yield from self._core
         for provider in self._providers:
             yield from provider.informers
         for app in self._apps:

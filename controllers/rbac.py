@@ -15,15 +15,17 @@ from controllers.api.group import (
     NAMESPACES,
     PROVIDERS,
     RECORD_SETS,
+    SECRETS,
     ZONE_CLASSES,
     ZONE_UNITS,
     ZONES,
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
+from controllers.api.update_key import UPDATE_KEYS
 from controllers.apps.endpoint.conversion_api import AUTH_CONFIG_NAME, AUTH_CONFIG_NAMESPACE, CONFIG_MAPS
 from controllers.apps.registry import SOURCES
 from controllers.apps.shared.context import SourceRegistration
-from controllers.manager import LEASE_NAME
+from controllers.manager import LEASE_NAME, UPDATE_LEASE_NAME
 from controllers.providers.registration import ProviderRegistration
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, Permission, allow
@@ -61,6 +63,18 @@ def server_permissions(namespace: str = "") -> frozenset[Permission]:
     """Return the permissions of a name server that watches `namespace`, or all namespaces if it is empty."""
     read = allow(HOSTED_ZONES, READ_VERBS, namespace=namespace)
     return frozenset({*read, *allow(HOSTED_ZONES, ("patch",), "status", namespace=namespace)})
+
+
+def update_gateway_permissions() -> Iterator[Permission]:
+    """Yield the permissions of the update gateway. It reads Secrets by name and cannot list them."""
+    for ref in (PROVIDERS, ZONE_CLASSES, ZONES, ZONE_UNITS, RECORD_SETS, NAMESPACES, UPDATE_KEYS):
+        yield from allow(ref, WATCH_VERBS)
+    for ref in (UPDATE_KEYS, SECRETS, HOSTED_ZONES):
+        yield from allow(ref, ("get",))
+    yield from allow(RECORD_SETS, WRITE_VERBS)
+    yield from allow(UPDATE_KEYS, ("patch",), "status")
+    yield from allow(LEASES, ("create",), namespace=OWN_NAMESPACE)
+    yield from allow(LEASES, ("get", "update"), namespace=OWN_NAMESPACE, name=UPDATE_LEASE_NAME)
 
 
 def core_permissions() -> Iterator[Permission]:

@@ -9,12 +9,13 @@ from typing import Final
 
 import structlog
 
+from server.answer.forward import UpdateForwarder
 from server.config import Address, ServerConfig
 from server.listeners import Listeners
 from server.monitoring import HealthServer
 from server.observe.counters import Counters
 from server.plane.factory import make_plane
-from server.protocol.wire import Reply, Transport
+from server.protocol.wire import ForwardedReply, Reply, Transport
 from server.registration import registered
 from server.sources.files import ZoneFileSource
 from server.sources.hosted.cache import SnapshotCache
@@ -47,7 +48,8 @@ class NameServer:
             config.limits.udp_payload_bytes,
             plane.transfer_encoder,
         )
-        self.listeners = Listeners(config, plane, self.transfers.delegate)
+        forwarder = UpdateForwarder(config.update_gateway, self.transfers.keys) if config.update_gateway else None
+        self.listeners = Listeners(config, plane, self.transfers.delegate, forwarder)
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.is_draining = False
         self._config = config
@@ -173,7 +175,8 @@ class NameServer:
             await self._http.stop()
 
     def _answer_unsigned(self, packet: bytes, client: str, transport: Transport) -> Reply:
-        return self.listeners.matcher.answer(packet, client, transport)
+        reply = self.listeners.matcher.answer(packet, client, transport)
+        return reply.fallback if isinstance(reply, ForwardedReply) else reply
 
     def _make_watcher(self) -> HostedZoneWatcher | None:
         config = self._config

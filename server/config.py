@@ -7,6 +7,7 @@ from pathlib import Path
 
 from kube.client import Client
 from server.answer.chaos import ChaosConfig
+from server.answer.forward import Gateway
 from server.protocol.address import PRIVATE, Address, NetworkSet
 from server.transfer.config import TransferConfig
 
@@ -101,6 +102,7 @@ class ServerConfig:
         proxies: Peers that must send a PROXY header. No other peer may send one.
         minimal_responses: Whether to omit the addresses of MX, SRV, SVCB and HTTPS targets.
         rotate_addresses: Whether to vary the order of A and AAAA answers.
+        update_gateway: Where to forward dynamic updates. Without it, they get NOTIMP.
     """
 
     listen: tuple[Address, ...]
@@ -125,3 +127,4 @@ class ServerConfig:
     transfer: TransferConfig = field(default_factory=TransferConfig)
     minimal_responses: bool = False
     rotate_addresses: bool = False
+    update_gateway: Gateway | None = None

@@ -8,6 +8,7 @@ from typing import Final
 
 import structlog
 
+from server.answer.forward import UpdateForwarder
 from server.answer.matcher import Matcher
 from server.answer.rate_limit import RateLimitLog
 from server.answer.responder import AnswerPolicy, QueryDelegate
@@ -34,7 +35,13 @@ log = structlog.get_logger(__name__)
 class Listeners:
     """A server's UDP, TCP and TLS listeners and the state that they share."""
 
-    def __init__(self, config: ServerConfig, plane: PythonPlane, delegate: QueryDelegate | None = None) -> None:
+    def __init__(
+        self,
+        config: ServerConfig,
+        plane: PythonPlane,
+        delegate: QueryDelegate | None = None,
+        forwarder: UpdateForwarder | None = None,
+    ) -> None:
         """Build the shared state. Raises CookieSecretError, CertificateError or DnstapMissingError."""
         self.counters = Counters()
         self.limiter = plane.make_limiter(config.rate_limit) if config.rate_limit.responses_per_s else None
@@ -47,7 +54,7 @@ class Listeners:
         self._certificate = None if config.tls is None else CertificateStore(config.tls)
         self._options = OptionHandler(self._cookies, config.nsid, config.limits.tcp_idle_s)
         self._plane = plane
-        self._context = self._make_context(delegate)
+        self._context = self._make_context(delegate, forwarder)
         self._sockets: list[DnsSockets] = []
         self._tls: list[TlsSocket] = []
         self._udp: list[UdpListener] = []
@@ -161,7 +168,7 @@ class Listeners:
         path = self._config.cookie_secrets
         return None if path is None else file_stamp(path)
 
-    def _make_context(self, delegate: QueryDelegate | None) -> ListenerContext:
+    def _make_context(self, delegate: QueryDelegate | None, forwarder: UpdateForwarder | None) -> ListenerContext:
         config = self._config
         policy = AnswerPolicy(
             config.limits.udp_payload_bytes,
@@ -170,6 +177,7 @@ class Listeners:
             delegate,
             minimal_responses=config.minimal_responses,
             rotate_addresses=config.rotate_addresses,
+            forwarder=forwarder,
         )
         return ListenerContext(
             self._plane.make_matcher(policy),

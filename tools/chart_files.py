@@ -57,6 +57,7 @@ def _rbac() -> dict[str, Any]:
         "providers": {provider.name: _rules(rbac.provider_permissions(provider)) for provider in REGISTRATIONS},
         "conversions": {provider.name: _rules(rbac.conversion_permissions(provider)) for provider in REGISTRATIONS},
         "sources": {source.name: _rules(rbac.source_permissions(source)) for source in SOURCES},
+        "updateGateway": _rules(rbac.update_gateway_permissions()),
         "server": _rules(rbac.server_permissions())["cluster"],
     }
 

@@ -11,7 +11,7 @@ Manifest = Mapping[str, Any]
 POSITIVE_CONDITIONS: Final = frozenset({"Accepted", "Programmed", "Ready", "Available", "Established", "NamesAccepted"})
 """Condition types whose healthy status is True. The polarity of other types is unknown."""
 RECONCILED_KINDS: Final = frozenset(
-    {"Zone", "ZoneClass", "RecordSet", "ZoneUnit", "RecordWithdrawal", "RecordWithdrawalWaiver"}
+    {"Zone", "ZoneClass", "RecordSet", "ZoneUnit", "RecordWithdrawal", "RecordWithdrawalWaiver", "UpdateKey"}
 )
 """Kinds whose status is written by a dns-api controller."""
 

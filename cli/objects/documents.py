@@ -18,7 +18,15 @@ from kube.text import describe_type
 STDIN: Final = "-"
 SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 APPLY_FIRST: Final = ("CustomResourceDefinition", "Namespace")
-APPLY_LAST: Final = ("Provider", "ZoneClass", "Zone", "RecordSet", "RecordWithdrawal", "RecordWithdrawalWaiver")
+APPLY_LAST: Final = (
+    "Provider",
+    "ZoneClass",
+    "Zone",
+    "RecordSet",
+    "RecordWithdrawal",
+    "RecordWithdrawalWaiver",
+    "UpdateKey",
+)
 _DEFAULT_STAGE: Final = len(APPLY_FIRST)
 _TYPE_META_PATTERNS: Final = (
     ("apiVersion", re.compile(r"([a-z0-9.-]+/)?[a-z0-9]+"), "must be VERSION or GROUP/VERSION"),

@@ -5,19 +5,21 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated, Final
 
 import typer
 
-from cli.flags import parse_listen_address, with_option_groups
+from cli.flags import parse_address, parse_listen_address, with_option_groups
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.process import tune_gc
 from kube.client import Client
 from kube.config import connect
 from kube.errors import ConfigError
 from server.answer.chaos import ChaosConfig
+from server.answer.forward import exchange
 from server.config import Address, Limits, ObservabilityConfig, RateLimitConfig, ServerConfig, TlsConfig, ZoneFile
 from server.listening.sockets import wildcard_addresses
 from server.process import run
@@ -383,6 +385,9 @@ def server_command(
         str | None,
         typer.Option(metavar="IP", help="Address to register. Default: a listen address."),
     ] = None,
+    update_gateway: Annotated[
+        str | None, typer.Option(metavar="HOST:PORT", help="Forward dynamic updates to this gateway.")
+    ] = None,
     cache_dir: Annotated[Path | None, typer.Option(help="Directory for caching the last valid zone snapshots.")] = None,
     ready_fd: Annotated[
         int | None, typer.Option(metavar="FD", help="Write the listen addresses to this file descriptor after startup.")
@@ -399,6 +404,9 @@ def server_command(
     config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
     if kubeconfig is not None or not (config.zone_files or config.zone_dirs or config.transfer.secondaries):
         config = replace(config, client=_connect(kubeconfig), register=registration)
+    if update_gateway is not None:
+        address = Address(*parse_address(update_gateway, "--update-gateway"))
+        config = replace(config, update_gateway=partial(exchange, address))
     if advertise is not None:
         if not config.register:
             raise typer.BadParameter("requires --kubeconfig and --register", param_hint="--advertise")

@@ -18,6 +18,7 @@ from controllers.api.record_withdrawal import (
     RecordWithdrawalWaiverStatus,
 )
 from controllers.api.schema import structural_schema
+from controllers.api.update_key import UPDATE_KEYS, UpdateKeySpec, UpdateKeyStatus
 from controllers.api.zone import ZoneSpec, ZoneStatus
 from controllers.api.zone_class import ZoneClassSpec, ZoneClassStatus
 from controllers.api.zone_unit import ZoneUnitSpec, ZoneUnitStatus
@@ -161,6 +162,13 @@ KINDS = (
         short_names=("rww",),
         strict=False,
         immutable=("claimRef", "specDigest", "address", "reason", "reservationRef"),
+    ),
+    KindDefinition(
+        UPDATE_KEYS,
+        "UpdateKey lets the holder of a TSIG key change records with dynamic updates (RFC 2136). The TSIG name is NAME.NAMESPACE.",
+        UpdateKeySpec,
+        UpdateKeyStatus,
+        (PrinterColumn("Zone", ".spec.zoneRef.name"), ACCEPTED, *STATUS_COLUMNS),
     ),
 )
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import cast
 
 from server.answer.responder import AnswerPolicy, Responder
-from server.protocol.wire import Reply, Transport
+from server.protocol.wire import ForwardedReply, Reply, Transport
 from server.zone.catalog import Catalog
 
 
@@ -15,7 +15,7 @@ class Matcher:
 
     def __init__(self, catalog: Catalog, policy: AnswerPolicy | None = None) -> None:
         self.responder = Responder(catalog, policy or AnswerPolicy())
-        self.answer_datagram = cast(Callable[[bytes, str], bytes | None], self.answer)
+        self.answer_datagram = cast(Callable[[bytes, str], bytes | ForwardedReply | None], self.answer)
         """`answer` typed for UDP, where replies are never deferred or streamed."""
 
     def answer(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:

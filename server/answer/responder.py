@@ -24,9 +24,10 @@ from server.answer.compose import (
     max_response_bytes,
     rotate_addresses,
 )
+from server.answer.forward import UpdateForwarder
 from server.answer.query import Query, parse_query
 from server.protocol.edns import OptionHandler, has_cookie, padding_for
-from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, DeferredReply, Question, Reply, Transport, opcode
+from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, UPDATE, DeferredReply, Question, Reply, Transport, opcode
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone
 from server.zone.dnssec import DnssecProofs
@@ -63,6 +64,7 @@ class AnswerPolicy:
     delegate: QueryDelegate | None = None
     minimal_responses: bool = False
     rotate_addresses: bool = False
+    forwarder: UpdateForwarder | None = None
 
 
 CLASS_IN: Final = 1
@@ -86,6 +88,9 @@ class Responder:
         if len(packet) < HEADER_BYTES or packet[2] & 0x80:
             return None
         query = parse_query(packet, client, transport, self._policy.options)
+        forwarder = self._policy.forwarder
+        if forwarder and (opcode(packet) == UPDATE or (opcode(packet) == QUERY and forwarder.has_unknown_key(query))):
+            return self._forward(forwarder, query)
         if self._policy.delegate is not None and query.needs_delegate:
             reply = self._policy.delegate.handle(query)
             if not isinstance(reply, Declined):
@@ -117,11 +122,24 @@ class Responder:
         query = parse_query(packet, client, Transport.UDP, self._policy.options)
         return not query.malformed and self._policy.options.has_valid_cookie(query.request_options, client)
 
-    def _answer(self, query: Query, question: Question) -> bytes | DeferredReply:
+    def _forward(self, forwarder: UpdateForwarder, query: Query) -> Reply:
+        question = query.question
+        if question is None or query.malformed:
+            return self._reply_without_question(query, FORMERR)
+        if query.tsig_offset is None:
+            return self._reject(query, question, PROHIBITED)
+        if question.qtype == rdtype.AXFR and not query.transport:
+            return self._reject(query, question, FORMERR)
+        return forwarder.forward(query, self._reject(query, question, NOT_READY), self._limit_bytes(query))
+
+    def _answer(self, query: Query, question: Question) -> Reply:
         apex = self._catalog.find(question.name, question.qtype)
         self._catalog.count_query(apex, question.qtype)
         if apex is None:
-            return self._reject(query, question, NOT_AUTHORITATIVE if self._catalog.complete else NOT_READY)
+            reply = self._reject(query, question, NOT_AUTHORITATIVE if self._catalog.complete else NOT_READY)
+            if self._policy.forwarder and question.qtype == rdtype.SOA and self._catalog.complete:
+                return self._policy.forwarder.forward(query, reply, self._limit_bytes(query))  # It may be a cloud zone.
+            return reply
         zone = self._catalog.zones.get(apex)
         if zone is None:
             return self._reject(query, question, NOT_READY)

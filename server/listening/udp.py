@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
-from collections.abc import Sized
+from collections.abc import Sequence, Sized
+from contextlib import aclosing
 from math import inf
 from random import random
 from time import perf_counter
-from typing import Final
+from typing import Any, Final
 
 import structlog
 
@@ -19,7 +20,7 @@ from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
 from server.listening.sockets import IP_PKTINFO, is_wildcard
 from server.observe.query_log import Endpoint, Exchange
-from server.protocol.wire import Transport, read_rcode
+from server.protocol.wire import ForwardedReply, Transport, read_rcode
 
 BATCH_SIZE: Final = 64
 """Maximum number of datagrams per wake-up, so that a flood cannot starve the event loop."""
@@ -54,6 +55,7 @@ class UdpListener:
         self._max_sample_gap = 2 * (_SAMPLE_STRIDE if context.limiter is None else context.limiter.stride) - 1
         self._sample_gap = 1
         self._until_sample = self._sample_gap
+        self._forwarded: set[asyncio.Task[None]] = set()
 
     def start(self) -> None:
         asyncio.get_running_loop().add_reader(self._socket.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
@@ -66,7 +68,30 @@ class UdpListener:
         asyncio.get_running_loop().remove_reader(self._socket.fileno())
         self._stop_receiving()
         self._process_batch(MAX_DRAIN_DATAGRAMS)
+        self._close()
+
+    def _close(self) -> None:
+        for task in self._forwarded:
+            task.cancel()
         self._socket.close()
+
+    def _send_forwarded(
+        self, reply: ForwardedReply, peer: Any, ancillary: Sequence[tuple[int, int, bytes]] = ()
+    ) -> None:
+        """Send the update gateway's response when it arrives. The forwarder limits the rate of these responses."""
+
+        async def send() -> None:
+            async with aclosing(reply.messages) as messages:
+                message = await anext(messages)
+            self._by_rcode[read_rcode(message)] += 1
+            try:
+                self._socket.sendmsg((message,), ancillary, 0, peer)
+            except OSError as error:
+                self._record_error("UDP send failed.", error)
+
+        task = asyncio.create_task(send())
+        self._forwarded.add(task)
+        task.add_done_callback(self._forwarded.discard)
 
     def sync_counters(self) -> None:
         """Flush pending counts to the shared counters. Only the native listener has any."""
@@ -98,13 +123,15 @@ class UdpListener:
                 self._record_error("UDP receive failed.", error)
                 continue
             reply = reply_to(packet, peer)
-            if reply is not None:
+            if isinstance(reply, ForwardedReply):
+                self._send_forwarded(reply, peer)
+            elif reply is not None:
                 try:
                     send(reply, peer)
                 except OSError as error:  # Unreachable peer or full send buffer. The client will retry.
                     self._record_error("UDP send failed.", error)
 
-    def _reply(self, packet: bytes, peer: Endpoint) -> bytes | None:
+    def _reply(self, packet: bytes, peer: Endpoint) -> bytes | ForwardedReply | None:
         client = peer[0]
         self._until_sample -= 1
         try:
@@ -112,6 +139,8 @@ class UdpListener:
         except Exception:  # One failing query must not affect the others.
             log.exception("Query failed.", transport="udp", packet=packet[:512].hex())
             return None
+        if isinstance(reply, ForwardedReply):
+            return reply
         if self._exceeded and reply is not None:
             reply = self._apply_rate_limit(packet, client, reply)
         if reply is None:
@@ -120,7 +149,7 @@ class UdpListener:
         self._by_rcode[read_rcode(reply)] += 1
         return reply
 
-    def _reply_with_hooks(self, packet: bytes, peer: Endpoint) -> bytes | None:
+    def _reply_with_hooks(self, packet: bytes, peer: Endpoint) -> bytes | ForwardedReply | None:
         """Wrap `_reply` with PROXY header parsing and query observers."""
         context = self._context
         if peer[0] in context.proxies:
@@ -130,11 +159,12 @@ class UdpListener:
                 context.counters.proxy_errors += 1
                 return None
         reply = self._reply(packet, peer)
+        sent = reply if isinstance(reply, bytes) else None
         for observer in context.observers:
-            observer.observe(Exchange(Transport.UDP, (peer[0], peer[1]), self._address, packet, reply))
+            observer.observe(Exchange(Transport.UDP, (peer[0], peer[1]), self._address, packet, sent))
         return reply
 
-    def _answer_sampled(self, packet: bytes, client: str) -> bytes | None:
+    def _answer_sampled(self, packet: bytes, client: str) -> bytes | ForwardedReply | None:
         """Answer a sampled query, recording its duration and counting it for rate limiting."""
         context, weight = self._context, self._sample_gap
         self._sample_gap = 1 + int(random() * self._max_sample_gap)  # Random, so senders cannot evade sampling.
@@ -142,7 +172,7 @@ class UdpListener:
         started_s = perf_counter()
         reply = self._answer(packet, client)
         context.counters.durations[Transport.UDP].add(perf_counter() - started_s, weight)
-        if context.limiter is not None and reply is not None:
+        if context.limiter is not None and isinstance(reply, bytes):
             context.limiter.count(client, reply)
         return reply
 
@@ -179,7 +209,9 @@ class WildcardUdpListener(UdpListener):
                 self._record_error("UDP receive failed.", error)
                 continue
             reply = reply_to(packet, peer)
-            if reply is not None:
+            if isinstance(reply, ForwardedReply):
+                self._send_forwarded(reply, peer, self._reply_ancillary(ancillary))
+            elif reply is not None:
                 try:
                     send((reply,), self._reply_ancillary(ancillary), 0, peer)
                 except OSError as error:

@@ -24,7 +24,7 @@ from server.plane.catalog import NativeCatalog
 from server.plane.index import NativeIndex
 from server.plane.python import PythonPlane
 from server.protocol.address import NetworkSet
-from server.protocol.wire import Reply, Transport
+from server.protocol.wire import ForwardedReply, Reply, Transport
 from server.transfer.message_writer import TransferEncoder
 from server.transfer.record import Record, iter_records, soa_record
 from server.zone.index import ZoneIndex
@@ -161,7 +161,7 @@ class NativeUdpListener(WildcardUdpListener):
             self._worker.stop()
             self._process_batch(MAX_DRAIN_DATAGRAMS)
             self.sync_counters()
-        self._socket.close()
+        self._close()
 
     def sync_counters(self) -> None:
         if self._worker is None:
@@ -199,8 +199,12 @@ class NativeUdpListener(WildcardUdpListener):
         reply = self._reply_to(packet, peer[:2])
         if reply is None:
             return
+        target = peer[:2] if self._socket.family == socket.AF_INET else peer
+        if isinstance(reply, ForwardedReply):
+            self._send_forwarded(reply, target, self._reply_ancillary([pktinfo] if pktinfo else []))
+            return
         try:
-            self._send(reply, peer[:2] if self._socket.family == socket.AF_INET else peer, pktinfo)
+            self._send(reply, target, pktinfo)
         except OSError as error:
             self._record_error("udp send failed", error)
 

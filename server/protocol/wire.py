@@ -27,6 +27,13 @@ class StreamedReply:
 
 
 @dataclass(frozen=True, slots=True)
+class ForwardedReply(StreamedReply):
+    """The update gateway's reply, also over UDP. `fallback` is the server's own."""
+
+    fallback: bytes
+
+
+@dataclass(frozen=True, slots=True)
 class DeferredReply:
     """An expensive reply over TCP or TLS. `compute` runs in a worker thread."""
 
@@ -40,6 +47,7 @@ Reply = bytes | DeferredReply | StreamedReply | None
 HEADER_BYTES: Final = 12
 QUERY: Final = 0
 NOTIFY: Final = 4
+UPDATE: Final = 5
 
 _ONE_ADDITIONAL: Final = bytes(5) + b"\x01"
 _OPT_START: Final = b"\x00" + rdtype.OPT.to_bytes(2, "big")

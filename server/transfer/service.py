@@ -51,15 +51,15 @@ class TransferService:
     ) -> None:
         self.counters = TransferCounters()
         self._storage = None if cache_dir is None else TransferStorage(cache_dir / _SUBDIRECTORY)
-        self._keys = KeyStore(config.key_files)
+        self.keys = KeyStore(config.key_files)
         self._tasks: list[asyncio.Task[None]] = []
         policies = TransferPolicies(catalog, config)
         sources = SourceAddresses(listen)
         soa_quota = TransferQuota(_MAX_SOA_QUERIES, config.incoming_per_primary, None)
         incoming = TransferQuota(config.incoming, config.incoming_per_primary, None)
-        context = SecondaryContext(catalog, self._storage, soa_quota, incoming, self._keys, sources, self.counters)
+        context = SecondaryContext(catalog, self._storage, soa_quota, incoming, self.keys, sources, self.counters)
         self._secondaries = SecondaryManager(config.secondaries, context)
-        self._notifier = Notifier(catalog, policies, self._keys, sources, self.counters)
+        self._notifier = Notifier(catalog, policies, self.keys, sources, self.counters)
         secondary_apexes = self._secondaries.apexes
         self._histories = HistoryManager(
             catalog,
@@ -71,7 +71,7 @@ class TransferService:
         quota = TransferQuota(config.outgoing, config.outgoing_per_client)
         outgoing = TransferSender(catalog, self._histories, policies, quota, self.counters, encoder)
         self.delegate = TransferDelegate(
-            self._keys, outgoing, self._secondaries.handle_notify, answer_unsigned, payload_bytes
+            self.keys, outgoing, self._secondaries.handle_notify, answer_unsigned, payload_bytes
         )
         if config.secondaries and self._storage is None:
             log.warning("No cache directory is set; secondary zones must be transferred again after every restart.")
@@ -87,21 +87,21 @@ class TransferService:
 
     async def load(self) -> None:
         """Load the TSIG keys and stored zones. Raises KeyFileError or CacheError."""
-        self._keys.load()
+        self.keys.load()
         if self._storage is not None:
             await asyncio.to_thread(self._storage.open)
         await self._secondaries.load()
 
     def start(self) -> None:
         """Start the background tasks. The listeners must already be answering."""
-        runs = (self._keys.run(), self._histories.run(), self._secondaries.run())
+        runs = (self.keys.run(), self._histories.run(), self._secondaries.run())
         self._tasks = [asyncio.create_task(run) for run in runs]
         for task in self._tasks:
             task.add_done_callback(_on_task_done)
 
     def reload(self) -> None:
         """Reload the TSIG keys and refresh all secondary zones."""
-        self._keys.reload()
+        self.keys.reload()
         self._secondaries.refresh()
 
     async def stop(self) -> None:

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
+from controllers.apps.update.gateway import UpdateGateway
 from controllers.manager import Manager, ManagerConfig
 from kube.client import Client
 from kube.errors import NotFound
@@ -100,7 +101,8 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         client = await stack.enter_async_context(Client(api.access(), max_requests=MAX_REQUESTS))
         await install(client)
         console.print_starting("manager")
-        await _start_manager(stack, client, api, config)
+        gateway = await _start_manager(stack, client, api, config)
+        config = replace(config, server=replace(config.server, update_gateway=gateway.handle))
         console.print_starting("name server")
         name_server = await _start_name_server(stack, client, config)
         pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
@@ -120,14 +122,15 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         yield name_server
 
 
-async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, config: UpConfig) -> None:
-    """Register the manager's admission webhooks, start it and wait for its caches to sync."""
+async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, config: UpConfig) -> UpdateGateway:
+    """Register the manager's admission webhooks, and start it and the update gateway."""
     # A fixed identity is safe because the data directory is locked. It lets the manager reacquire the Lease
     # immediately after a crash.
     manager_config = ManagerConfig(
         SERVER_NAME, SYSTEM_NAMESPACE, config.providers, apps=config.apps, lease_duration_s=LEASE_DURATION_S
     )
     manager = Manager(client, manager_config)
+    gateway = manager.attach_update_gateway()
     serve_conversions(api, manager.conversion_apis)
     for hook in manager.admission.hooks():
         ref = hook.resource
@@ -136,6 +139,9 @@ async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, 
         )
     await stack.enter_async_context(_run_in_background(manager.run()))
     await manager.synced.wait()
+    await stack.enter_async_context(_run_in_background(gateway.run()))
+    await gateway.ready.wait()
+    return gateway
 
 
 def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> None:

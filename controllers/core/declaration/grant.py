@@ -85,6 +85,11 @@ def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_typ
     return ACCEPTED
 
 
+def has_grant(zone: Zone, labels: Mapping[str, str]) -> bool:
+    """Return whether the Zone grants anything to a namespace with these labels."""
+    return any(_matches_namespace(grant, labels) for grant in zone.spec.allowed_record_sets)
+
+
 def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
     """Return whether any of the Zone's grants covers a name and type."""
     records = (record for grant in zone.spec.allowed_record_sets for record in grant.records)

@@ -15,8 +15,10 @@ from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import find_replacements, involves_cname, replacement_blocked
+from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
+from controllers.core.declaration.grant import evaluate_record_set_grant
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_item, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
@@ -143,7 +145,7 @@ def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Compos
     """Compute the desired state of one zone. Pass the same `cache` on each reconcile to reuse earlier work."""
     cache = cache or CompositionCache()
     cache.refresh_fences(inputs.record_sets, inputs.units)
-    composition = _with_withdrawals(_compose_records(inputs, cache), inputs)
+    composition = _with_withdrawals(_compose_committed(inputs, cache), inputs)
     results = {**composition.record_results, **_foreign_finalizer_results(inputs, composition.current)}
     return replace(composition, fenced=frozenset(cache.fences), record_results=results)
 
@@ -168,6 +170,29 @@ def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Compositi
     desired = with_withdrawals(specs[0], inventory.items)
     parts = composition.parts if desired is specs[0] else {**specs, 0: desired}
     return replace(composition, inventory=inventory, parts=parts)
+
+
+def _compose_committed(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
+    """Compose without the RecordSets that an unfinished dynamic update may have changed. Their items stay as they are."""
+    holders = [claim.key for claim in inputs.record_sets if UNDO_ANNOTATION in claim.meta.annotations]
+    namespaces = {key.namespace for key in holders} - inputs.terminating_namespaces
+    if not namespaces or inputs.zone is None or inputs.zone.deleting:
+        return _compose_records(inputs, cache)
+    paused = {
+        claim.key
+        for claim in inputs.record_sets
+        if claim.meta.namespace in namespaces
+        and DYNAMIC_LABEL in claim.meta.labels
+        and evaluate_record_set_grant(claim, inputs.zone, inputs.labels_of(claim.meta.namespace)).accepted
+    }
+    committed = tuple(claim for claim in inputs.record_sets if claim.key not in paused)
+    composition = _compose_records(replace(inputs, record_sets=committed), cache)
+    waiting = condition_unknown(Reason.RECONCILING, "Waiting for the update gateway to finish or roll back an update.")
+    return replace(
+        composition,
+        needs_finalizer=composition.needs_finalizer | (paused & composition.current.items.keys()),
+        record_results={**composition.record_results, **dict.fromkeys(paused.intersection(holders), waiting)},
+    )
 
 
 def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition:

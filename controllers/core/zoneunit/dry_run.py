@@ -7,7 +7,7 @@ accepted, and the plan lists that assumption.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from ipaddress import ip_address
@@ -44,8 +44,10 @@ from controllers.core.withdrawal.inventory import WithdrawalAcceptance, Withdraw
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.guard import confirmation_hash
 from controllers.core.zoneunit.inputs import (
+    CoreInformers,
     ZoneInputs,
     class_key_of,
+    gather,
     resolve_versions,
     resolve_withdrawal_versions,
     zone_key_of,
@@ -307,6 +309,28 @@ def make_plan(
     )
     zones = tuple(item for item in plans if item.key in selected or _should_report_zone(item))
     return DryRunPlan(zones, tuple(new.assumption(key) for key in sorted(assumed)))
+
+
+def find_rejection(
+    informers: CoreInformers, contracts: ContractCache, zone: ObjectKey, changed: Sequence[RecordSet]
+) -> str | None:
+    """Return why one namespace's `changed` RecordSets would not all be accepted now, or None if they would be."""
+    inputs, names = gather(informers, contracts, zone), {claim.spec.name for claim in changed}
+    composed = {item.key: item.observed_generation for unit in inputs.units for item in unit.spec.record_sets}
+    # Items stay as they are without their RecordSets, so unrelated RecordSets need no evaluation.
+    related = (
+        each for each in inputs.record_sets if each.spec.name in names or composed.get(each.key) != each.meta.generation
+    )
+    claims = {claim.key: claim for claim in (*related, *changed)}
+    namespace = informers.namespaces.get(ObjectKey("", changed[0].meta.namespace))
+    labels = {**inputs.namespace_labels, **({namespace.name: namespace.labels} if namespace else {})}
+    composition = compose(replace(inputs, record_sets=tuple(claims.values()), namespace_labels=labels))
+    for claim in changed:
+        if claim.key in composition.blocked:
+            return "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
+        if not (result := composition.record_results.get(claim.key, ACCEPTED)).accepted:
+            return f"{claim.spec.name} {claim.spec.type}: {result.message}"
+    return None
 
 
 def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange]:

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
+from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import ProviderRef
-from controllers.api.provider import Provider
-from controllers.api.record_set import RecordSet
+from controllers.api.provider import Provider, parse_provider
+from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
-from controllers.api.zone import Zone
-from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_unit import ZoneUnit
+from controllers.api.zone import Zone, parse_zone
+from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitParser
 from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
 from controllers.core.withdrawal.informer import WithdrawalInformers
+from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
 
@@ -85,6 +87,28 @@ class CoreInformers:
     zone_units: Informer[ZoneUnit]
     namespaces: Informer[ObjectMeta]
     withdrawals: WithdrawalInformers | None = None
+
+    @classmethod
+    def from_client(cls, client: Client, withdrawals: WithdrawalInformers | None = None) -> CoreInformers:
+        """Create the informers and their indexes."""
+        units = ZoneUnitParser()
+        core = cls(
+            providers=Informer(client, PROVIDERS, parse_provider),
+            zone_classes=Informer(client, ZONE_CLASSES, parse_zone_class),
+            zones=Informer(client, ZONES, parse_zone),
+            record_sets=Informer(client, RECORD_SETS, parse_record_set),
+            zone_units=Informer(client, ZONE_UNITS, units),
+            namespaces=Informer(client, NAMESPACES, ObjectMeta.parse),
+            withdrawals=withdrawals,
+        )
+        core.register_indexes()
+        core.zone_units.subscribe(lambda change: units.forget(change.key) if change.new is None else None)
+        return core
+
+    def __iter__(self) -> Iterator[Informer[Any]]:
+        yield from (self.providers, self.zone_classes, self.zones, self.record_sets, self.zone_units, self.namespaces)
+        if self.withdrawals is not None:
+            yield from (self.withdrawals.claims, self.withdrawals.waivers)
 
     @property
     def directory(self) -> ZoneDirectory:

@@ -1,0 +1,79 @@
+"""`dns-api update-gateway`: accept dynamic updates in a cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import socket
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
+from typing import Annotated
+
+import typer
+import uvloop
+
+from cli.flags import parse_listen_address
+from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
+from cli.run.manager import Identity, MetricsListen
+from cli.run.process import tune_gc
+from controllers.apps.update.listener import listen as listen_on
+from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.manager import UPDATE_LEASE_NAME, build_update_gateway
+from controllers.runtime.metrics import MetricsListenError, MetricsServer
+from kube.client import Client
+from kube.config import connect
+from kube.errors import KubeError
+from kube.leader_election import LeaderElector
+
+Address = tuple[str | None, int]
+
+
+def register(app: typer.Typer) -> None:
+    app.command("update-gateway")(update_gateway_command)
+
+
+def update_gateway_command(
+    listen: Annotated[str, typer.Option(metavar="[HOST]:PORT", help="UDP and TCP listen address.")] = "127.0.0.1:5354",
+    kubeconfig: Annotated[Path | None, typer.Option(help="Path to the kubeconfig file.")] = None,
+    namespace: Annotated[str, typer.Option(envvar="POD_NAMESPACE", help="Namespace of the Lease.")] = "dns-api-system",
+    identity: Identity = None,
+    metrics_listen: MetricsListen = None,
+    log_level: LogLevelOption = LogLevel.INFO,
+    log_format: LogFormatOption = LogFormat.JSON,
+) -> None:
+    """Run the gateway for dynamic updates (RFC 2136). Only the elected leader is ready.
+
+    `dns-api up` includes a gateway, so do not run another one against it.
+    """
+    configure_logging(log_format=log_format, level=log_level)
+    address = parse_listen_address(listen, "--listen")
+    metrics = None if metrics_listen is None else parse_listen_address(metrics_listen, "--metrics-listen")
+    try:
+        client = connect(kubeconfig, field_manager=UPDATE_LEASE_NAME)
+        elector = LeaderElector(
+            client, namespace, UPDATE_LEASE_NAME, identity or socket.gethostname(), renew_period_s=5
+        )
+        tune_gc()
+        with suppress(asyncio.CancelledError):
+            uvloop.run(_run(client, elector, address, metrics))
+    except (KubeError, MetricsListenError, OSError) as error:
+        typer.echo(f"error: {error}", err=True)
+        raise typer.Exit(1) from error
+
+
+async def _run(client: Client, elector: LeaderElector, address: Address, metrics: Address | None) -> None:
+    core = CoreInformers.from_client(client)
+    gateway = build_update_gateway(client, core)
+    task = asyncio.current_task()
+    assert task is not None
+    for signum in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(signum, task.cancel)
+    async with client, listen_on(gateway, *address), AsyncExitStack() as stack:
+        if metrics is not None:
+            await stack.enter_async_context(MetricsServer(*metrics, is_ready=gateway.ready.is_set))
+        async with asyncio.TaskGroup() as tasks:
+            for informer in core:
+                tasks.create_task(informer.run())
+            for informer in core:
+                await informer.synced.wait()
+            await elector.run(gateway.run)

@@ -1,0 +1,113 @@
+"""The UpdateKey kind, which authorizes dynamic updates (RFC 2136), and the metadata of the RecordSets that they create."""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from typing import Annotated, Final, Literal
+
+from pydantic import Field
+
+from controllers.api.condition import Conditions
+from controllers.api.group import GROUP, VERSION
+from controllers.api.meta import ApiObject, NamespacedRef, make_parser
+from controllers.api.zone import ATOMIC
+from kube.objects import ObjectKey, ResourceRef
+from zonemodel.model import Model
+from zonemodel.records import MAX_LISTED_TYPES, RecordType
+
+UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
+CHALLENGE_LABEL: Final = "_acme-challenge"
+
+DYNAMIC_LABEL: Final = f"{GROUP}/dynamic-update"
+"""Marks the RecordSets that the update gateway manages."""
+KEY_ANNOTATION: Final = f"{GROUP}/update-key"
+"""The UpdateKey that last changed the RecordSet."""
+VALUES_ANNOTATION: Final = f"{GROUP}/update-values"
+"""The UpdateKey and expiry time of each record."""
+UNDO_ANNOTATION: Final = f"{GROUP}/update-undo"
+"""The undo log of an unfinished update. While it exists, changes to the namespace's dynamic RecordSets are not published."""
+
+
+class KeySecretRef(Model):
+    """A reference to one entry of a Secret in the UpdateKey's namespace."""
+
+    name: Annotated[str, Field(max_length=253, pattern="^[a-z0-9][a-z0-9.-]*$", description="Name of the Secret.")]
+    key: Annotated[str, Field(description="Entry that contains the base64 text of at least 16 random bytes.")] = (
+        "secret"
+    )
+
+
+class UpdateKeySpec(Model):
+    """The desired state of an UpdateKey."""
+
+    zone_ref: Annotated[NamespacedRef, Field(description="Zone that the key can update.")]
+    secret_ref: Annotated[
+        KeySecretRef, Field(description="Secret in the same namespace that contains the TSIG secret.")
+    ]
+    algorithm: Annotated[Literal["hmac-sha256", "hmac-sha384", "hmac-sha512"], Field(description="TSIG algorithm.")] = (
+        "hmac-sha256"
+    )
+    names: Annotated[
+        tuple[Annotated[str, Field(max_length=253, pattern="^(@|[a-z0-9_*/-]+([.][a-z0-9_*/-]+)*)$")], ...],
+        Field(
+            min_length=1,
+            max_length=64,
+            description="Allowed names, relative to the zone. @ is the apex, and * matches any characters, including dots.",
+            json_schema_extra=ATOMIC,
+        ),
+    ]
+    types: Annotated[
+        tuple[Annotated[str, Field(pattern=f"^([*]|{'|'.join(RecordType)}|TYPE[1-9][0-9]*)$")], ...],
+        Field(
+            min_length=1,
+            max_length=MAX_LISTED_TYPES,
+            description="Allowed record types, or * for all types.",
+            json_schema_extra=ATOMIC,
+        ),
+    ]
+    max_records: Annotated[
+        int, Field(ge=0, le=10_000, description="Maximum number of records that the key can have in the zone.")
+    ] = 1000
+    requests_per_second: Annotated[
+        int, Field(ge=1, le=1000, description="Sustained request rate. A burst can be ten times as large.")
+    ] = 20
+    challenge_lifetime_seconds: Annotated[
+        int,
+        Field(
+            ge=0, le=2**31 - 1, description="Time until an _acme-challenge TXT record is deleted. 0 disables expiry."
+        ),
+    ] = 3600
+
+    def allows(self, name: str, record_type: str | None = None) -> bool:
+        """Return whether the key covers a relative name and, if it is given, a type."""
+        has_type = record_type is None or "*" in self.types or record_type in self.types
+        return has_type and any(fnmatchcase(name, pattern) for pattern in self.names)
+
+
+class AppliedUpdate(Model):
+    """An update that must not be applied again."""
+
+    signed_at: Annotated[int, Field(description="Unix time of the signature.")]
+    digest: Annotated[str, Field(description="Digest of the signature.")]
+
+
+class UpdateKeyStatus(Model):
+    """The observed state of an UpdateKey."""
+
+    observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
+        None
+    )
+    conditions: Conditions = ()
+    recent_updates: Annotated[
+        tuple[AppliedUpdate, ...],
+        Field(description="Latest updates, used to detect replays after a restart.", json_schema_extra=ATOMIC),
+    ] = ()
+
+
+UpdateKey = ApiObject[UpdateKeySpec, UpdateKeyStatus]
+parse_update_key = make_parser(UpdateKeySpec, UpdateKeyStatus)
+
+
+def tsig_name(key: ObjectKey) -> str:
+    """Return the TSIG name of an UpdateKey. Namespaces contain no dots, so names cannot collide between tenants."""
+    return f"{key.name}.{key.namespace}"

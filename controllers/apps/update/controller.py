@@ -1,0 +1,298 @@
+"""The reconcile loop that applies queued updates, rolls back unfinished ones and expires challenge records."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final
+
+import structlog
+from dns.rcode import Rcode
+from dns.rdatatype import RdataType
+
+from controllers.api.condition import ConditionStatus, ConditionType, Reason, find_condition
+from controllers.api.group import RECORD_SETS
+from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION, AppliedUpdate, UpdateKey
+from controllers.api.zone_unit import ZoneUnit
+from controllers.apps.update.keys import KeyStore
+from controllers.apps.update.message import Record, RejectedError
+from controllers.apps.update.plan import Changes, RRsetKey, check_prerequisites, plan_updates
+from controllers.apps.update.view import (
+    SCOPE_INDEX,
+    Scope,
+    UpdateContext,
+    ZoneView,
+    dynamic_scopes,
+    read_content,
+    read_origins,
+)
+from controllers.apps.update.writer import Transaction, read_undo_log
+from controllers.runtime.controller import Controller, Requeue, Watches
+from kube.errors import BadRequest, Forbidden, Invalid, KubeError, TooLarge
+from kube.informer import Change
+
+TIMEOUT_S: Final = 30.0
+"""How long an update may wait in the queue, and then for publication."""
+PROVIDER_WAIT_S: Final = 1.5
+"""How long an accepted update waits for a cloud provider to report a conflict. Some clients time out after two seconds."""
+EXPIRY_RETRY_S: Final = 60.0
+_DENIALS: Final = (BadRequest, Forbidden, Invalid, TooLarge)
+_PROVIDER_REJECTIONS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
+
+_log = structlog.get_logger(__name__)
+
+
+@dataclass(slots=True, eq=False)
+class Update:
+    """An authorized update. `result` receives None on success."""
+
+    key: UpdateKey
+    signature: AppliedUpdate
+    prerequisites: list[Record]
+    records: list[Record]
+    result: asyncio.Future[RejectedError | None] = field(default_factory=asyncio.Future)
+    ignored: set[Record] = field(default_factory=set)
+    received_at: float = field(default_factory=time.monotonic)
+
+
+class UpdateReconciler:
+    """The only writer of dynamic RecordSets. Its queue key is a Scope."""
+
+    def __init__(self, context: UpdateContext, keys: KeyStore) -> None:
+        self._context = context
+        self._keys = keys
+        self._queues: dict[Scope, list[Update]] = {}
+        self._stale: set[Scope] = set()
+        """Scopes with a write that the cache may not show."""
+        self._waiters: dict[Scope, asyncio.Event] = {}
+        self._expiry_retry_at: dict[Scope, float] = {}
+        self.controller = Controller("update", self.reconcile, workers=32)
+        self._watches = Watches()
+        self._watches.watch(context.record_sets, self._scopes_for_record_set, self.controller)
+        self._watches.watch(context.zone_units, self._scopes_for_unit, self.controller)
+        self._watches.watch(keys.informer, _scopes_for_key, self.controller)
+
+    def close(self) -> None:
+        self._watches.close()
+        for batch in self._queues.values():
+            _fail(batch, RejectedError("The gateway is stopping.", Rcode.SERVFAIL))
+
+    def submit(self, update: Update) -> None:
+        self._queues.setdefault(Scope.of(update.key), []).append(update)
+        self.controller.enqueue(Scope.of(update.key))
+
+    async def reconcile(self, scope: Scope) -> Requeue | None:
+        batch = self._queues.pop(scope, [])
+        try:
+            await self._recover(scope)
+            if batch:
+                await self._process(scope, batch)
+            wait_s = min(await self._expire(scope), await self._keys.report(scope))
+        except (TimeoutError, RejectedError, ValueError) as error:
+            _log.warning(
+                "cannot roll back an update; retrying",
+                namespace=scope.namespace,
+                zone=str(scope.zone),
+                error=repr(error),
+            )
+            wait_s = TIMEOUT_S
+        finally:
+            _fail(batch, RejectedError("The update could not be stored. See the gateway's log.", Rcode.SERVFAIL))
+        return Requeue(wait_s) if wait_s < math.inf else None
+
+    async def _process(self, scope: Scope, batch: list[Update]) -> None:
+        """Apply updates in one transaction. If it is refused, bisect the batch so that only the cause fails."""
+        try:
+            view = ZoneView(self._context, scope)
+            await view.load_header()
+            changes: Changes = {}
+            results = {update: self._stage(view, update, changes) for update in batch}
+            applied = [update for update in batch if results[update] is None]
+            await self._publish(view, changes, {(each.name or "", each.rdtype) for u in applied for each in u.records})
+        except RejectedError as error:
+            if len(batch) == 1 or error.rcode == Rcode.SERVFAIL:
+                _fail(batch, error)
+                return
+            for half in (batch[: len(batch) // 2], batch[len(batch) // 2 :]):
+                await self._process(scope, half)
+            return
+        await self._keys.remember((update.key, update.signature) for update in applied if update.records)
+        for update, result in results.items():
+            update.result.set_result(result)
+
+    def _stage(self, view: ZoneView, update: Update, changes: Changes) -> RejectedError | None:
+        key = self._keys.informer.get(update.key.key)
+        if key is None or key.deleting or key.meta.uid != update.key.meta.uid:
+            return RejectedError("The key was deleted.")
+        if time.monotonic() - update.received_at > TIMEOUT_S:
+            return RejectedError("Timed out waiting for earlier updates.", Rcode.SERVFAIL)
+        key = max(key, update.key, key=lambda each: each.meta.generation)
+        try:
+            check_prerequisites(update.prerequisites, view.node)
+            planned = plan_updates(update.records, view.node, key, math.ceil(time.time()), update.ignored.add)
+            view.stage(planned, key)
+        except RejectedError as error:
+            return error
+        changes.update(planned)
+        return None
+
+    async def _publish(self, view: ZoneView, changes: Changes, touched: Collection[RRsetKey]) -> None:
+        """Write changes and wait until the `touched` RRsets are published. Roll back before raising RejectedError."""
+        scope, provider = view.scope, view.zone.spec.provider
+        transaction = Transaction(self._context, scope, provider, view.claims, changes)
+        try:
+            await transaction.check()
+            await self._commit(scope, transaction, transaction.before)
+        except _DENIALS as error:
+            await self._recover(scope)
+            raise RejectedError(error.message) from error
+        try:
+            try:
+                await self._wait(scope, lambda: self._is_published(scope, touched, by_provider=view.is_hosted))
+            except TimeoutError:
+                raise RejectedError(f"Timed out. Check the conditions of Zone {scope.zone}.", Rcode.SERVFAIL) from None
+            if not view.is_hosted:
+                with suppress(TimeoutError):
+                    await self._wait(
+                        scope, lambda: self._is_published(scope, touched, by_provider=True), PROVIDER_WAIT_S
+                    )
+        except RejectedError:
+            undo = transaction.before
+            await self._commit(scope, Transaction(self._context, scope, provider, self._claims(scope), undo), undo)
+            raise
+
+    async def _commit(self, scope: Scope, transaction: Transaction, undo: Changes) -> None:
+        self._stale.add(scope)
+        await transaction.commit(undo)
+        await self._wait(scope, transaction.is_cached)
+        self._stale.discard(scope)
+
+    async def _recover(self, scope: Scope) -> None:
+        """Bring the cache up to date after a failed write, and roll back an unfinished update."""
+        while scope in self._stale or any(UNDO_ANNOTATION in each.meta.annotations for each in self._claims(scope)):
+            self._stale.add(scope)
+            listing = await self._context.client.list(
+                RECORD_SETS, namespace=scope.namespace, label_selector=DYNAMIC_LABEL
+            )
+            claims = [each for each in map(parse_record_set, listing.items) if scope in dynamic_scopes(each)]
+            await self._wait_for_cache(scope, claims)
+            if holder := next((each for each in claims if UNDO_ANNOTATION in each.meta.annotations), None):
+                undo = read_undo_log(holder)
+                await Transaction(self._context, scope, holder.spec.provider, claims, undo).commit(undo, holder.meta)
+                _log.warning("rolled back an unfinished update", namespace=scope.namespace, zone=str(scope.zone))
+            else:
+                self._stale.discard(scope)
+
+    async def _wait_for_cache(self, scope: Scope, listed: list[RecordSet]) -> None:
+        def summarize(claims: list[RecordSet]) -> object:
+            metas = (each.meta for each in claims if not each.deleting or UNDO_ANNOTATION in each.meta.annotations)
+            return {meta.uid: (meta.generation, meta.annotations) for meta in metas}
+
+        await self._wait(scope, lambda: summarize(self._claims(scope)) == summarize(listed))
+
+    async def _expire(self, scope: Scope) -> float:
+        """Delete expired records, and return the seconds until more are due.
+
+        Each pass changes one RecordSet, which stays below the change guard's limit and lets updates run in between.
+        """
+        now_s = time.time()
+        if (retry_s := self._expiry_retry_at.pop(scope, 0) - now_s) > 0:
+            self._expiry_retry_at[scope] = now_s + retry_s
+            return retry_s
+        wait_s = math.inf
+        for claim in self._claims(scope):
+            due_s = min((at for _, at in read_origins(claim).values() if at and not claim.deleting), default=math.inf)
+            if due_s > now_s:
+                wait_s = min(wait_s, due_s - now_s)
+                continue
+            content = read_content(claim)
+            if not (expired := [rdata for rdata, value in content.values.items() if 0 < value.expires_at <= now_s]):
+                continue
+            changes = {(claim.spec.name, claim.spec.type.code): content.without(expired)}
+            try:
+                transaction = Transaction(self._context, scope, claim.spec.provider, [claim], changes)
+                await transaction.check()
+                await self._commit(scope, transaction, transaction.before)
+            except (RejectedError, KubeError) as error:
+                _log.warning("cannot expire challenge records", record_set=str(claim.key), error=str(error))
+                self._expiry_retry_at[scope] = now_s + EXPIRY_RETRY_S
+                wait_s = min(wait_s, EXPIRY_RETRY_S)
+            else:
+                _log.info("expired challenge records", record_set=str(claim.key), count=len(expired))
+                return 0.01
+        return wait_s
+
+    def _is_published(self, scope: Scope, touched: Collection[RRsetKey], *, by_provider: bool) -> bool:
+        """Return whether RRsets are in the ZoneUnit and, optionally, known to the provider. Raises RejectedError."""
+        view, published = ZoneView(self._context, scope), True
+        items = {item.key: item for unit in view.units for item in unit.spec.record_sets}
+        results = {result.key: result for unit in view.units for result in unit.status.record_sets}
+        for claim in view.claims:
+            name, generation = claim.spec.name, claim.meta.generation
+            if (name, claim.spec.type.code) not in touched and (name, RdataType.ANY) not in touched:
+                continue
+            item, result = items.get(claim.key), results.get(claim.key)
+            if claim.deleting:
+                published &= item is None or (item.deletion_requested and not view.is_hosted)
+                continue
+            composed = item is not None and not item.deletion_requested and item.observed_generation == generation
+            reported = result.conditions if composed and result and result.observed_generation == generation else ()
+            for each in reported or (
+                each for each in claim.status.conditions if each.observed_generation == generation
+            ):
+                is_final = each.type == ConditionType.ACCEPTED or each.reason in _PROVIDER_REJECTIONS
+                if is_final and each.status is ConditionStatus.FALSE:
+                    raise RejectedError(f"{name} {claim.spec.type}: {each.reason}: {each.message}")
+            programmed = find_condition(reported, ConditionType.PROGRAMMED)
+            confirmed = programmed is not None and (programmed.status is ConditionStatus.TRUE or not view.is_hosted)
+            published &= confirmed if by_provider else composed
+        return published
+
+    async def _wait(self, scope: Scope, predicate: Callable[[], bool], timeout_s: float | None = None) -> None:
+        changed = self._waiters[scope] = asyncio.Event()
+        try:
+            async with asyncio.timeout(timeout_s or TIMEOUT_S):
+                while True:
+                    changed.clear()
+                    started_s = time.thread_time()
+                    if predicate():
+                        return
+                    await asyncio.sleep(4 * (time.thread_time() - started_s))  # Limits CPU use in a large zone.
+                    await changed.wait()
+        finally:
+            del self._waiters[scope]
+
+    def _claims(self, scope: Scope) -> list[RecordSet]:
+        return self._context.record_sets.by_index(SCOPE_INDEX, scope)
+
+    def _scopes_for_record_set(self, change: Change[RecordSet]) -> Iterator[Scope]:
+        old, new = change.old, change.new
+        for scope in dynamic_scopes(new or old):
+            if scope in self._waiters:
+                self._waiters[scope].set()
+            if new is not None and (old is None or old.meta.annotations != new.meta.annotations):
+                yield scope
+
+    def _scopes_for_unit(self, change: Change[ZoneUnit]) -> tuple[Scope, ...]:
+        for scope, changed in self._waiters.items():
+            if any(unit and unit.spec.zone.ref.key == scope.zone for unit in (change.old, change.new)):
+                changed.set()
+        return ()
+
+
+def _scopes_for_key(change: Change[UpdateKey]) -> Iterator[Scope]:
+    if change.new is not None and (
+        change.old is None or change.new.status.observed_generation != change.new.meta.generation
+    ):
+        yield Scope.of(change.new)
+
+
+def _fail(batch: list[Update], error: RejectedError) -> None:
+    for update in batch:
+        if not update.result.done():
+            update.result.set_result(error)

@@ -1,0 +1,193 @@
+"""The gateway's request handler: updates, and the queries and zone transfers that update clients need."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import AsyncGenerator, Iterable
+from contextlib import closing, suppress
+from itertools import chain
+from typing import Final
+
+import dns.opcode
+import structlog
+from dns.rcode import Rcode
+from dns.rdataclass import IN
+from dns.rdatatype import RdataType
+
+from controllers.api.update_key import AppliedUpdate, UpdateKey, tsig_name
+from controllers.apps.update.controller import TIMEOUT_S, Update, UpdateReconciler
+from controllers.apps.update.keys import KeyStore
+from controllers.apps.update.message import PARSE_ERRORS, Record, RejectedError, Request, relative_name
+from controllers.apps.update.plan import type_name, validate_updates
+from controllers.apps.update.view import SCOPE_INDEX, ZONE_INDEX, Scope, UpdateContext, ZoneView, digest, dynamic_scopes
+from kube.errors import KubeError
+from kube.ratelimit import TokenBucket
+from zonemodel.name import APEX, ancestors
+
+_DOMAIN_INDEX: Final = "update/domain"
+_MAX_LOGGED_RECORDS: Final = 20
+
+
+class UpdateGateway:
+    """An RFC 2136 server. Create it before the context's informers start, and run it once they have synced."""
+
+    def __init__(self, context: UpdateContext) -> None:
+        self._context = context
+        context.record_sets.add_index(SCOPE_INDEX, dynamic_scopes)
+        context.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
+        context.zones.add_index(_DOMAIN_INDEX, lambda zone: (zone.spec.domain_name,))
+        self._keys: KeyStore
+        self._reconciler: UpdateReconciler
+        self._tasks: asyncio.TaskGroup
+        self._log_budget = TokenBucket(1, 20, time.monotonic())
+        # Updates form an audit trail, so the log level does not apply to them.
+        self._log = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(logging.INFO))
+        self.ready = asyncio.Event()
+
+    async def run(self) -> None:
+        """Process updates until cancelled."""
+        self._keys = KeyStore(self._context)
+        async with asyncio.TaskGroup() as self._tasks:
+            self._tasks.create_task(self._keys.informer.run())
+            await self._keys.informer.synced.wait()
+            with closing(UpdateReconciler(self._context, self._keys)) as self._reconciler:
+                self.ready.set()
+                try:
+                    await self._reconciler.controller.run()
+                finally:
+                    self.ready.clear()
+
+    async def handle(self, wire: bytes, client: str, udp: bool = False) -> AsyncGenerator[bytes]:
+        """Yield the responses to any packet."""
+        if len(wire) < 12 or wire[2] & 0x80:
+            return
+        try:
+            request = Request(wire, udp=udp)
+        except PARSE_ERRORS:
+            yield wire[:2] + bytes((0x80 | wire[2] & 0x78, Rcode.FORMERR)) + bytes(8)
+            return
+        try:
+            replies = await self._dispatch(request, client)
+        except (RejectedError, KubeError) as error:
+            if (request.tsig or request.opcode == dns.opcode.UPDATE) and self._log_budget.try_acquire(time.monotonic()):
+                self._log.warning(
+                    "request rejected", key=request.key_name.to_text(True), client=client, error=str(error)
+                )
+            replies = [request.reject(_as_rejection(error))]
+        for reply in replies:
+            yield reply
+            await asyncio.sleep(0)
+
+    async def _dispatch(self, request: Request, client: str) -> Iterable[bytes]:
+        self._require_ready()
+        key = await self._keys.authenticate(request) if request.tsig else None
+        if request.edns_version > 0:
+            raise RejectedError("Only EDNS version 0 is supported.", Rcode.BADVERS)
+        if request.opcode not in (dns.opcode.QUERY, dns.opcode.UPDATE):
+            raise RejectedError("The opcode is not supported.", Rcode.NOTIMP)
+        if key is None:
+            if (request.opcode, request.rdtype) != (dns.opcode.QUERY, RdataType.SOA):
+                raise RejectedError("The request is not signed.")
+            return _answer(request, self._find_zone(request), None)
+        if request.opcode == dns.opcode.UPDATE:
+            return [await self._update_once(request, key, client)]
+        self._keys.limit_rate(request, key)
+        key = await self._keys.confirm(request, key)
+        view = ZoneView(self._context, Scope.of(key))
+        await view.load_header()
+        return _answer(request, view, key)
+
+    def _require_ready(self) -> None:
+        if not self.ready.is_set():
+            raise RejectedError("The gateway is not ready.", Rcode.SERVFAIL)
+
+    def _find_zone(self, request: Request) -> ZoneView:
+        """Return the closest zone that has a usable key. The existence of other zones is not disclosed."""
+        name = request.name.to_text(omit_final_dot=True).lower()
+        for domain in (name, *ancestors(name)):
+            for zone in self._context.zones.keys_by_index(_DOMAIN_INDEX, domain):
+                for key in self._keys.informer.by_index(ZONE_INDEX, zone):
+                    with suppress(RejectedError):
+                        return ZoneView(self._context, Scope.of(key))
+        raise RejectedError("No zone accepts updates for this name.")
+
+    async def _update_once(self, request: Request, key: UpdateKey, client: str) -> bytes:
+        """Apply an update. A retransmission or replay gets the result of the original."""
+        state = self._keys.state(key)
+        signature = AppliedUpdate(signed_at=request.tsig.time_signed, digest=digest(request.tsig.mac))
+        if (result := state.results.get(signature)) is None:
+            if signature.signed_at <= state.forgotten_until:
+                raise RejectedError("The update predates a restart. Sign it again.", Rcode.NOTAUTH, Rcode.BADTIME)
+            self._keys.limit_rate(request, key)
+            self._require_ready()
+            result = state.results[signature] = self._tasks.create_task(self._update(request, key, signature, client))
+        await asyncio.wait([result], timeout=4 * TIMEOUT_S)  # The update continues if the client disconnects.
+        if not result.done() or result.cancelled():
+            raise RejectedError("The update was interrupted.", Rcode.SERVFAIL)
+        return request.reject(RejectedError(*failure)) if (failure := result.result()) else request.reply()
+
+    async def _update(
+        self, request: Request, key: UpdateKey, signature: AppliedUpdate, client: str
+    ) -> tuple[str, Rcode, int] | None:
+        """Apply and log an update. Return a failure as plain values, because an exception would retain the message."""
+        log = self._log.bind(key=tsig_name(key.key), zone=request.name.to_text(True), client=client)
+        try:
+            key = await self._keys.confirm(request, key)
+            if request.rdtype != RdataType.SOA:
+                raise RejectedError("The zone section must have type SOA.", Rcode.FORMERR)
+            view = ZoneView(self._context, Scope.of(key))
+            _require_zone(request, view)
+            update = Update(key, signature, *request.read_sections())
+            log = log.bind(records=_describe(update.records))
+            validate_updates(update.records)
+            for record in update.records:
+                view.authorize(key, record.name or "", record.rdtype)
+            for record in update.prerequisites:
+                if record.name and not view.is_hosted:  # A cloud zone can be private, and prerequisites would probe it.
+                    view.require_grant(record.name, record.rdtype)
+            self._reconciler.submit(update)
+            if rejection := await asyncio.shield(update.result):
+                raise rejection
+        except Exception as error:
+            failure, unexpected = _as_rejection(error), not isinstance(error, RejectedError | KubeError)
+            log.warning("update rejected", rcode=failure.rcode.name, error=str(error), exc_info=unexpected)
+            return str(failure), failure.rcode, failure.tsig_error
+        log.info("update applied", **({"ignored": _describe(update.ignored)} if update.ignored else {}))
+        return None
+
+
+def _answer(request: Request, view: ZoneView, key: UpdateKey | None) -> Iterable[bytes]:
+    """Answer a query with the records at exactly that name. IXFR gets the entire zone (RFC 1995 section 4)."""
+    soa = view.to_rrset(APEX, RdataType.SOA, view.header[APEX, RdataType.SOA])
+    if key is not None and request.rdtype in (RdataType.AXFR, RdataType.IXFR):
+        _require_zone(request, view)
+        if request.udp:
+            raise RejectedError("Zone transfers require TCP.", Rcode.FORMERR)
+        return request.transfer(chain([soa], view.visible(key), [soa]))
+    name = relative_name(request.name, view.origin)
+    if name is None or request.rdclass != IN:
+        raise RejectedError("The name is outside the key's zone.")
+    if key is None or request.rdtype == RdataType.SOA:
+        answer = [soa] if name == APEX else []
+    else:
+        if (name, request.rdtype) != (APEX, RdataType.NS):
+            view.authorize(key, name, request.rdtype)
+        answer = [each for each in view.visible(key, [name]) if request.rdtype in (each.rdtype, RdataType.ANY)]
+    return [request.reply(answer, [] if answer else [soa])]
+
+
+def _require_zone(request: Request, view: ZoneView) -> None:
+    if (request.name, request.rdclass) != (view.origin, IN):
+        raise RejectedError(f"The key is for the zone {view.origin}", Rcode.NOTAUTH)
+
+
+def _as_rejection(error: Exception) -> RejectedError:
+    return error if isinstance(error, RejectedError) else RejectedError("See the gateway's log.", Rcode.SERVFAIL)
+
+
+def _describe(records: Iterable[Record]) -> list[str]:
+    texts = [f"{'add' if each.rdclass == IN else 'delete'} {each.name} {type_name(each.rdtype)}" for each in records]
+    omitted = len(texts) - _MAX_LOGGED_RECORDS
+    return texts[:_MAX_LOGGED_RECORDS] + ([f"and {omitted} more"] if omitted > 0 else [])

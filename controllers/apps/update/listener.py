@@ -1,0 +1,84 @@
+"""The UDP and TCP listener of a gateway that runs in its own process."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import AsyncIterator, Coroutine
+from contextlib import aclosing, asynccontextmanager, closing, suppress
+from typing import Any, Final, cast
+
+from controllers.apps.update.gateway import UpdateGateway
+
+MAX_REQUESTS: Final = 512
+"""The limit on open connections, and separately on unanswered datagrams."""
+IDLE_TIMEOUT_S: Final = 10.0
+
+
+class _Listener(asyncio.DatagramProtocol):
+    def __init__(self, gateway: UpdateGateway) -> None:
+        self._gateway = gateway
+        self._idle: dict[asyncio.StreamWriter, None] = {}
+        self.datagrams: set[asyncio.Task[None]] = set()
+        self.connections: set[asyncio.Task[None]] = set()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.DatagramTransport, transport)
+
+    def datagram_received(self, data: bytes, addr: Any) -> None:
+        if len(self.datagrams) < MAX_REQUESTS:
+            _start(self.datagrams, self._answer_datagram(data, addr))
+
+    def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Serve a connection. At the limit, it replaces the longest-idle one."""
+        if len(self.connections) >= MAX_REQUESTS:
+            evicted = next(iter(self._idle), writer)
+            self._idle.pop(evicted, None)
+            evicted.close()
+        _start(self.connections, self._serve(reader, writer))
+
+    async def _answer_datagram(self, wire: bytes, peer: Any) -> None:
+        async for reply in self._gateway.handle(wire, peer[0], udp=True):
+            self._transport.sendto(reply, peer)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        client = (writer.get_extra_info("peername") or ("",))[0]
+        with closing(writer), suppress(OSError, EOFError):
+            while True:
+                self._idle[writer] = None
+                try:
+                    async with asyncio.timeout(IDLE_TIMEOUT_S):
+                        wire = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
+                finally:
+                    self._idle.pop(writer, None)
+                async with aclosing(self._gateway.handle(wire, client)) as replies:
+                    async for reply in replies:
+                        if writer.is_closing():
+                            return
+                        writer.write(len(reply).to_bytes(2, "big") + reply)
+                        async with asyncio.timeout(IDLE_TIMEOUT_S):
+                            await writer.drain()
+
+
+def _start(tasks: set[asyncio.Task[None]], work: Coroutine[None, None, None]) -> None:
+    task = asyncio.create_task(work)
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+
+
+@asynccontextmanager
+async def listen(gateway: UpdateGateway, host: str | None, port: int) -> AsyncIterator[None]:
+    """Serve UDP and TCP on one address, or on all if `host` is None. Raises OSError."""
+    listener, loop = _Listener(gateway), asyncio.get_running_loop()
+    address = (host or ("::" if socket.has_dualstack_ipv6() else "0.0.0.0"), port)
+    with (
+        closing(await asyncio.start_server(listener.accept, host, port, backlog=MAX_REQUESTS)),
+        closing((await loop.create_datagram_endpoint(lambda: listener, address))[0]),
+    ):
+        try:
+            yield
+        finally:
+            tasks = listener.datagrams | listener.connections
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,0 +1,178 @@
+"""Request parsing, TSIG verification (RFC 8945) and responses.
+
+`dns.message.from_wire` is unsuitable here: it decodes every record before it checks the signature, and it discards
+the TTLs that RFC 2136 requires a server to check.
+"""
+
+from __future__ import annotations
+
+import struct
+import time
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import Any, Final
+
+import dns.edns
+import dns.exception
+import dns.flags
+import dns.name
+import dns.opcode
+import dns.rdata
+import dns.renderer
+import dns.rrset
+import dns.tsig
+import dns.wire
+from dns.rcode import Rcode
+from dns.rdataclass import RdataClass
+from dns.rdatatype import RdataType
+
+MAX_FUDGE_S: Final = 300
+"""The largest accepted clock difference, which bounds how long a signature must be remembered."""
+MAX_MESSAGE_BYTES: Final = 65535
+UDP_PAYLOAD_BYTES: Final = 1232
+PARSE_ERRORS: Final = (dns.exception.DNSException, ValueError, IndexError, struct.error)
+_TRANSFER_CHUNK_BYTES: Final = 16384
+_RECORD_HEADER: Final = struct.Struct("!HHIH")
+
+
+class RejectedError(Exception):
+    """A request that fails with `rcode`. The message is sent to the client."""
+
+    def __init__(self, message: str, rcode: Rcode = Rcode.REFUSED, tsig_error: int = 0) -> None:
+        super().__init__(message)
+        self.rcode = rcode
+        self.tsig_error = tsig_error
+
+
+@dataclass(frozen=True, slots=True)
+class Record:
+    """A prerequisite or update. `name` is relative to the zone, or None if outside it. `rdata` is uncompressed."""
+
+    name: str | None
+    rdtype: int
+    rdclass: int
+    ttl: int
+    rdata: bytes
+
+
+def relative_name(name: dns.name.Name, origin: dns.name.Name) -> str | None:
+    return name.relativize(origin).canonicalize().to_text() if name.is_subdomain(origin) else None
+
+
+class Request:
+    """A message whose records are located but not decoded. The constructor raises one of PARSE_ERRORS."""
+
+    def __init__(self, wire: bytes, *, udp: bool = False) -> None:
+        self._wire = wire
+        parser = dns.wire.Parser(wire)
+        self._id, self._flags, questions, *self._counts = parser.get_struct("!6H")
+        self.opcode = dns.opcode.from_flags(self._flags)
+        self.name = parser.get_name()
+        self.rdtype, self.rdclass = parser.get_struct("!HH")
+        self.udp = udp
+        self.edns_version = -1
+        self.key_name = dns.name.root
+        self.tsig: Any = None
+        self._key: dns.tsig.Key | None = None
+        self._mac_context: Any = None
+        self._udp_bytes = 512
+        self._offsets: list[int] = []
+        at, first_additional = parser.current, sum(self._counts[:2])
+        for index in range(sum(self._counts)):
+            self._offsets.append(at)
+            while 0 < wire[at] < 0xC0:
+                at += wire[at] + 1
+            at += 2 if wire[at] else 1
+            rdtype, rdclass, ttl, length = _RECORD_HEADER.unpack_from(wire, at)
+            at += _RECORD_HEADER.size
+            if self.tsig is not None:
+                raise ValueError("TSIG is not the last record")
+            if index >= first_additional and rdtype == RdataType.OPT:
+                self.edns_version, self._udp_bytes = ttl >> 16 & 0xFF, min(max(rdclass, 512), UDP_PAYLOAD_BYTES)
+            elif index >= first_additional and (rdtype, rdclass) == (RdataType.TSIG, RdataClass.ANY):
+                self.key_name = dns.name.from_wire(wire, self._offsets[-1])[0]
+                self.tsig = dns.rdata.from_wire(rdclass, rdtype, wire, at, length)
+            at += length
+        if questions != 1 or at != len(wire):
+            raise ValueError("the section counts do not match the message")
+
+    def verify(self, secret: bytes, algorithm: str) -> None:
+        """Check the signature, and sign the responses if it is authentic. Raises RejectedError."""
+        tsig, key, self._key = self.tsig, dns.tsig.Key(self.key_name, secret, algorithm), None
+        if not secret or tsig.algorithm != key.algorithm:
+            raise RejectedError("Unknown key or algorithm.", Rcode.NOTAUTH, Rcode.BADKEY)
+        try:
+            dns.tsig.validate(self._wire, key, self.key_name, tsig, tsig.time_signed, b"", self._offsets[-1])
+        except dns.exception.DNSException:
+            raise RejectedError("The signature is invalid.", Rcode.NOTAUTH, Rcode.BADSIG) from None
+        self._key = key
+        if abs(time.time() - tsig.time_signed) > min(tsig.fudge, MAX_FUDGE_S):
+            raise RejectedError("The signature has expired. Check the client's clock.", Rcode.NOTAUTH, Rcode.BADTIME)
+
+    def read_sections(self) -> tuple[list[Record], list[Record]]:
+        """Decode the prerequisite and update sections. Raises RejectedError."""
+        try:
+            records = [self._read_record(offset) for offset in self._offsets[: sum(self._counts[:2])]]
+        except PARSE_ERRORS:
+            raise RejectedError("A record is malformed.", Rcode.FORMERR) from None
+        return records[: self._counts[0]], records[self._counts[0] :]
+
+    def _read_record(self, offset: int) -> Record:
+        name, name_bytes = dns.name.from_wire(self._wire, offset)
+        rdtype, rdclass, ttl, length = _RECORD_HEADER.unpack_from(self._wire, offset + name_bytes)
+        rdata, start = b"", offset + name_bytes + _RECORD_HEADER.size
+        if length:
+            rdata = dns.rdata.from_wire(RdataClass.IN, rdtype, self._wire, start, length).to_wire() or b""
+        return Record(relative_name(name, self.name), rdtype, rdclass, ttl, rdata)
+
+    def reject(self, error: RejectedError) -> bytes:
+        return self._finish(self._start(error.rcode & 0xF), error)
+
+    def reply(self, answer: Iterable[dns.rrset.RRset] = (), authority: Iterable[dns.rrset.RRset] = ()) -> bytes:
+        """Build a response, which is truncated if it exceeds the transport's limit."""
+        flags = dns.flags.AA if self.opcode == dns.opcode.QUERY else 0
+        renderer = self._start(flags)
+        renderer.max_size = self._udp_bytes if self.udp else MAX_MESSAGE_BYTES
+        try:
+            for section, rrsets in ((dns.renderer.ANSWER, answer), (dns.renderer.AUTHORITY, authority)):
+                for rrset in rrsets:
+                    renderer.add_rrset(section, rrset)
+            return self._finish(renderer)
+        except dns.exception.TooBig:
+            self._mac_context = None
+            return self._finish(self._start(flags | dns.flags.TC))
+
+    def transfer(self, rrsets: Iterable[dns.rrset.RRset]) -> Iterator[bytes]:
+        """Yield the messages of a zone transfer."""
+        renderer = self._start(dns.flags.AA)
+        for rrset in rrsets:
+            for rdata in rrset:
+                if renderer.output.tell() + len(rdata.to_wire()) > _TRANSFER_CHUNK_BYTES:
+                    yield self._finish(renderer)
+                    renderer = self._start(dns.flags.AA)
+                renderer.add_rrset(dns.renderer.ANSWER, dns.rrset.from_rdata(rrset.name, rrset.ttl, rdata))
+        yield self._finish(renderer)
+
+    def _start(self, flags: int) -> Any:
+        renderer = dns.renderer.Renderer(self._id, dns.flags.QR | self._flags & 0x7900 | flags)  # Echo opcode and RD.
+        renderer.add_question(self.name, self.rdtype, self.rdclass)
+        return renderer
+
+    def _finish(self, renderer: Any, error: RejectedError | None = None) -> bytes:
+        if self.edns_version >= 0:
+            options = [dns.edns.EDEOption(dns.edns.EDECode.OTHER, str(error)[:250])] if error and self._key else []
+            renderer.add_edns(0, error.rcode >> 4 << 24 if error else 0, UDP_PAYLOAD_BYTES, options)
+        renderer.write_header()
+        if self.tsig is not None and (self._key or (error and error.tsig_error)):
+            now_s = int(time.time())
+            tsig = self.tsig.replace(mac=b"", error=error.tsig_error if error else 0, other=b"")
+            if tsig.error == Rcode.BADTIME:  # RFC 8945 section 5.2.3
+                tsig, now_s = tsig.replace(other=now_s.to_bytes(6, "big")), tsig.time_signed
+            if self._key is not None:
+                tsig, self._mac_context = dns.tsig.sign(
+                    renderer.get_wire(), self._key, tsig, now_s, self.tsig.mac, self._mac_context, multi=True
+                )
+            renderer.compress.clear()
+            renderer.add_rrset(dns.renderer.ADDITIONAL, dns.rrset.from_rdata(self.key_name, 0, tsig))
+            renderer.write_header()
+        return bytes(renderer.get_wire())

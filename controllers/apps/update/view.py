@@ -1,0 +1,246 @@
+"""A zone's records as one namespace can read and change them."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property, lru_cache
+from typing import Final, NamedTuple
+
+import dns.name
+import dns.rdata
+import dns.rrset
+from dns.rdatatype import RdataType
+from pydantic import TypeAdapter
+
+from controllers.api.condition import ConditionResult
+from controllers.api.group import HOSTED_ZONES
+from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, VALUES_ANNOTATION, UpdateKey
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.apps.update.message import RejectedError
+from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
+from kube.client import Client
+from kube.informer import Informer
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hosted_zone import SOA, HostedZoneSpec, NameServer
+from zonemodel.name import APEX, Fqdn, relative_to
+from zonemodel.records import encode_bodies
+from zonemodel.records.rdata import canonical_rdata, parse_rdata
+
+SCOPE_INDEX: Final = "update/scope"
+ZONE_INDEX: Final = "update/zone"
+_ORIGINS: Final = TypeAdapter(dict[str, tuple[str, int]])
+
+
+@dataclass(frozen=True, slots=True)
+class UpdateContext:
+    """The gateway's dependencies. `preview` returns why the core controller would not accept changed RecordSets."""
+
+    client: Client
+    zones: Informer[Zone]
+    record_sets: Informer[RecordSet]
+    zone_units: Informer[ZoneUnit]
+    namespaces: Informer[ObjectMeta]
+    evaluate_grant: Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
+    has_grant: Callable[[Zone, Mapping[str, str]], bool]
+    preview: Callable[[ObjectKey, Sequence[RecordSet]], str | None]
+
+
+class Scope(NamedTuple):
+    """One namespace's share of a zone. Its keys share RecordSets, and its updates are serialized."""
+
+    namespace: str
+    zone: ObjectKey
+
+    @classmethod
+    def of(cls, obj: RecordSet | UpdateKey) -> Scope:
+        return cls(obj.meta.namespace, obj.spec.zone_ref.resolve_key(obj.meta.namespace))
+
+
+def digest(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()[:16]
+
+
+def object_name(zone: ObjectKey, name: str, record_type: str) -> str:
+    """Return the name of a dynamic RecordSet. It gets a numeric suffix while a predecessor is terminating."""
+    readable = re.sub("[^a-z0-9]+", "-", f"{name[:28]}-{record_type.lower()}").strip("-")
+    return f"{readable}-{digest(f'{zone} {name} {record_type}'.encode())}"
+
+
+def dynamic_scopes(claim: RecordSet | None) -> tuple[Scope, ...]:
+    """Return the scope of a RecordSet if the gateway created it. A copy with the same label does not qualify."""
+    if claim is None or DYNAMIC_LABEL not in claim.meta.labels:
+        return ()
+    scope = Scope.of(claim)
+    return (scope,) if claim.meta.name.startswith(object_name(scope.zone, claim.spec.name, claim.spec.type)) else ()
+
+
+def read_origins(claim: RecordSet) -> Mapping[str, tuple[str, int]]:
+    """Return the UpdateKey and expiry time of each record, by the digest of its canonical rdata."""
+    try:
+        return _ORIGINS.validate_json(claim.meta.annotations.get(VALUES_ANNOTATION, "{}"))
+    except ValueError:
+        return {}
+
+
+class ZoneView:
+    """A lazy snapshot of the caches. The constructor raises RejectedError if the namespace cannot use the zone."""
+
+    def __init__(self, context: UpdateContext, scope: Scope) -> None:
+        self._context = context
+        self.scope = scope
+        zone, namespace = context.zones.get(scope.zone), context.namespaces.get(ObjectKey("", scope.namespace))
+        self._labels = namespace.labels if namespace else {}
+        self._owns_zone = scope.namespace == scope.zone.namespace
+        self.units = context.zone_units.by_index(ZONE_INDEX, scope.zone)
+        if (
+            zone is None
+            or not any(unit.spec.zone.domain_name == zone.spec.domain_name for unit in self.units)
+            or not (self._owns_zone or context.has_grant(zone, self._labels))
+        ):
+            raise RejectedError(f"Zone {scope.zone} is missing, is not accepted or has no grant for this namespace.")
+        self.zone = zone
+        self.is_hosted = zone.spec.provider.name == HOSTED_ZONES.group
+        self._header = HostedZoneSpec()
+        self._nodes: dict[str, dict[int, Content]] = {}
+
+    async def load_header(self) -> None:
+        """Read the SOA and name servers of a hosted zone. Without this call, they are synthesized as for a cloud zone."""
+        if self.is_hosted:
+            namespace, name = self.scope.zone
+            hosted = await self._context.client.get(HOSTED_ZONES, namespace=namespace, name=name)
+            self._header = HostedZoneSpec.model_validate({**hosted["spec"], "recordSets": ()})
+            self.units = self._context.zone_units.by_index(ZONE_INDEX, self.scope.zone)
+
+    @cached_property
+    def origin(self) -> dns.name.Name:
+        return dns.name.from_text(self.zone.spec.domain_name)
+
+    @cached_property
+    def claims(self) -> list[RecordSet]:
+        """The scope's dynamic RecordSets, including terminating ones."""
+        return self._context.record_sets.by_index(SCOPE_INDEX, self.scope)
+
+    @cached_property
+    def usage(self) -> Counter[str]:
+        """The number of records that each UpdateKey has added."""
+        return Counter(key for claim in self.claims if not claim.deleting for key, _ in read_origins(claim).values())
+
+    @cached_property
+    def header(self) -> Changes:
+        """The records that no RecordSet declares: the SOA, the apex NS set and the name servers' addresses."""
+        domain, header = Fqdn(self.zone.spec.domain_name), self._header
+        servers = header.name_servers or [NameServer(name=name) for name in self.zone.status.name_servers or (domain,)]
+        soa = header.soa or SOA(mname=servers[0].name, rname="hostmaster.invalid")
+        serial = sum(unit.meta.generation for unit in self.units) if header.serial is None else header.serial
+        texts: dict[RRsetKey, list[str]] = defaultdict(list)
+        timers = f"{soa.refresh} {soa.retry} {soa.expire} {soa.minimum}"
+        texts[APEX, RdataType.SOA].append(f"{soa.mname} {soa.rname} {serial} {timers}")
+        for server in servers:
+            texts[APEX, RdataType.NS].append(server.name)
+            if owner := relative_to(Fqdn(server.name), domain):
+                for address in server.addresses:
+                    texts[owner, RdataType.AAAA if ":" in address else RdataType.A].append(address)
+        ns_ttl = soa.ttl if soa.ns_ttl is None else soa.ns_ttl
+        return {
+            (name, code): _parse_content(code, ns_ttl if code == RdataType.NS else soa.ttl, *values)
+            for (name, code), values in texts.items()
+        }
+
+    @cached_property
+    def _sources(self) -> Mapping[str, Mapping[int, RecordSet | UnitRecordSet]]:
+        """The source of each RRset. Dynamic RecordSets are newer than their ZoneUnit items."""
+        sources: dict[str, dict[int, RecordSet | UnitRecordSet]] = defaultdict(dict)
+        for claim in self.claims:
+            if not claim.deleting:
+                sources[claim.spec.name][claim.spec.type.code] = claim
+        dynamic = {claim.key for claim in self.claims}
+        for unit in self.units:
+            for item in unit.spec.record_sets:
+                if not item.deletion_requested and item.key not in dynamic:
+                    sources[item.name][item.type.code] = item
+        return sources
+
+    def node(self, name: str) -> dict[int, Content]:
+        """Return the RRsets at a name, including staged changes."""
+        if name not in self._nodes:
+            node = {code: content for (owner, code), content in self.header.items() if owner == name}
+            self._nodes[name] = node | {code: read_content(each) for code, each in self._sources.get(name, {}).items()}
+        return self._nodes[name]
+
+    def stage(self, changes: Changes, key: UpdateKey) -> None:
+        """Make changes visible to later updates of a batch. Raises RejectedError if they exceed the key's limits."""
+        added: Counter[str] = Counter()
+        for (name, code), content in changes.items():
+            self.authorize(key, name, code)
+            added.update(value.key for value in content.values.values())
+            added.subtract(value.key for value in self.node(name).get(code, EMPTY).values.values())
+        if added[key.meta.name] > max(0, key.spec.max_records - self.usage[key.meta.name]):
+            raise RejectedError(
+                f"The key would exceed {key.spec.max_records} records. Delete some or raise spec.maxRecords."
+            )
+        self.usage.update(added)
+        for (name, code), content in changes.items():
+            self.node(name)[code] = content
+            if not content.values:
+                del self.node(name)[code]
+
+    def authorize(self, key: UpdateKey, name: str, code: int) -> None:
+        """Raise RejectedError unless both the key and the Zone's grants cover a name and type."""
+        if not key.spec.allows(name, None if code == RdataType.ANY else type_name(code)):
+            raise RejectedError(
+                f"{name} {type_name(code)} is outside spec.names and spec.types of UpdateKey {key.key}."
+            )
+        self.require_grant(name, code)
+
+    def require_grant(self, name: str, code: int) -> None:
+        if self._owns_zone:
+            return
+        grants = self.zone.spec.allowed_record_sets
+        granted = {each for grant in grants for record in grant.records for each in record.types}
+        types = granted if code == RdataType.ANY else {type_name(code)}
+        if not any(self._context.evaluate_grant(self.zone, self._labels, name, each).accepted for each in types):
+            raise RejectedError(f"Zone {self.scope.zone} does not grant {name} {type_name(code)} to this namespace.")
+
+    def visible(self, key: UpdateKey, names: Iterable[str] | None = None) -> Iterator[dns.rrset.RRset]:
+        """Yield the apex NS set and the RRsets that the key covers. In another namespace's Zone, it sees only its own."""
+        for name in sorted({*self._sources, *(name for name, _ in self.header)}) if names is None else names:
+            for code, content in self.node(name).items() if name == APEX or key.spec.allows(name) else ():
+                source = self._sources.get(name, {}).get(code)
+                is_own = self._owns_zone or (source is not None and source.key.namespace == self.scope.namespace)
+                is_covered = is_own and code != RdataType.SOA and key.spec.allows(name, type_name(code))
+                if content.values and (is_covered or (name, code) == (APEX, RdataType.NS)):
+                    yield self.to_rrset(name, code, content)
+
+    def to_rrset(self, name: str, code: int, content: Content) -> dns.rrset.RRset:
+        kind = RdataType.make(code)
+        rdatas = [dns.rdata.from_wire("IN", kind, each.rdata, 0, len(each.rdata)) for each in content.values.values()]
+        return dns.rrset.from_rdata_list(dns.name.from_text(name, self.origin), content.ttl, rdatas)
+
+
+def read_content(source: RecordSet | UnitRecordSet) -> Content:
+    """Decode a dynamic RecordSet, or the ZoneUnit item of a RecordSet that the gateway must not change."""
+    spec: RecordSetSpec | UnitRecordSet
+    origins: Mapping[str, tuple[str, int]] = {}
+    if isinstance(source, UnitRecordSet):
+        spec, writer = source, ""
+    else:
+        spec, writer, origins = source.spec, source.meta.annotations.get(KEY_ANNOTATION, ""), read_origins(source)
+    values = {}
+    with suppress(ValueError):  # An alias has no record data.
+        for rdata in encode_bodies(spec):
+            canonical = canonical_rdata(spec.type.code, rdata)
+            values[canonical] = Value(rdata, *origins.get(digest(canonical), ("", 0)))
+    return Content(spec.ttl or 1, values, writer, read_only=spec is source)
+
+
+@lru_cache(maxsize=256)
+def _parse_content(code: int, ttl: int, *texts: str) -> Content:
+    rdatas = [parse_rdata(code, text.lower(), dns.name.root) for text in texts]
+    return Content(ttl, {rdata: Value(rdata) for rdata in rdatas}, read_only=True)

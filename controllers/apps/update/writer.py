@@ -1,0 +1,172 @@
+"""Atomic changes to several RecordSets.
+
+The first write stores an undo log on its RecordSet, and the last write removes it. In between, the core controller
+publishes none of the changes. A log that is found later belongs to a failed update and is rolled back.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+from itertools import count
+from typing import Any, Final
+
+from pydantic import ConfigDict, TypeAdapter
+
+from controllers.api.group import API_VERSION, RECORD_SETS
+from controllers.api.meta import ProviderRef
+from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UNDO_ANNOTATION, VALUES_ANNOTATION
+from controllers.apps.update.message import RejectedError
+from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
+from controllers.apps.update.view import Scope, UpdateContext, digest, object_name, read_content
+from kube.errors import NotFound
+from kube.objects import ObjectKey, ObjectMeta, dump_json
+from kube.timestamp import format_time, utc_now
+from zonemodel.records import RecordType, decode_rrset, present_body_fields
+from zonemodel.records.rdata import canonical_rdata
+
+_CONCURRENCY: Final = 8
+_UNDO_LOG: Final = TypeAdapter(
+    list[tuple[str, int, int, str, list[tuple[bytes, str, int]]]],
+    config=ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"),
+)
+
+
+def read_undo_log(claim: RecordSet) -> Changes:
+    """Decode the undo log on a RecordSet. Raises ValueError."""
+    return {
+        (name, code): Content(ttl, {canonical_rdata(code, each[0]): Value(*each) for each in values}, writer)
+        for name, code, ttl, writer, values in _UNDO_LOG.validate_json(claim.meta.annotations[UNDO_ANNOTATION])
+    }
+
+
+class Transaction:
+    """The writes that apply `changes` to a scope's RecordSets. `before` is the content that they replace.
+
+    The constructor raises RejectedError if a RecordSet cannot represent the records.
+    """
+
+    def __init__(
+        self, context: UpdateContext, scope: Scope, provider: ProviderRef, claims: Iterable[RecordSet], changes: Changes
+    ) -> None:
+        self._context, self._client, self._scope, self._provider = context, context.client, scope, provider
+        self._live = {(each.spec.name, each.spec.type.code): each for each in claims if not each.deleting}
+        stored = {key: read_content(self._live[key]) if key in self._live else EMPTY for key in changes}
+        self._changes = {key: content for key, content in changes.items() if content != stored[key]}
+        self.before = {key: stored[key] for key in self._changes}
+        self._upserts = {key: self._build_manifest(key) for key, content in self._changes.items() if content.values}
+        self._deletions = [key for key in self._changes if key not in self._upserts]
+        self._versions: dict[ObjectKey, int] = {}
+
+    async def check(self) -> None:
+        """Raise RejectedError or KubeError if the core controller or admission would reject a part of the change."""
+        now, claims = format_time(utc_now()), []
+        for key in self._changes:
+            old = self._live.get(key)
+            new = parse_record_set(self._upserts[key]) if key in self._upserts else self._live[key]
+            meta = old.meta if old else replace(new.meta, creation_timestamp=now)
+            meta = replace(meta, generation=meta.generation + 1, deletion_timestamp=now if new is old else None)
+            claims.append(replace(new, meta=meta))
+        if claims and (problem := self._context.preview(self._scope.zone, claims)):
+            raise RejectedError(problem)
+        if len(claims) > 1:  # Unlike the other writes, a deletion cannot be undone in place.
+            await self._write_all(self._deletions, dry_run=True)
+
+    async def commit(self, undo: Changes, holder: ObjectMeta | None = None) -> None:
+        """Write the changes. `holder` is the RecordSet that already has the undo log, if any. Raises KubeError."""
+        upserts = list(self._upserts)
+        if holder is None and len(self._changes) > 1:
+            entries: Any = [(*key, old.ttl, old.writer, list(old.values.values())) for key, old in undo.items()]
+            log = _UNDO_LOG.dump_json(entries).decode()
+            if upserts:
+                self._upserts[upserts[0]]["metadata"]["annotations"][UNDO_ANNOTATION] = log
+                holder = await self._write(upserts.pop(0))
+            else:
+                holder = self._live[self._deletions[0]].meta
+                await self._annotate(holder, {UNDO_ANNOTATION: log})
+        # Without a finalizer, the holder takes the log with it, so it is deleted last.
+        last = [key for key in self._deletions if holder and self._live[key].key == holder.key]
+        for keys in (upserts, [key for key in self._deletions if key not in last], last):
+            await self._write_all(keys)
+        if holder is not None:
+            await self._annotate(holder, {UNDO_ANNOTATION: None})
+
+    def is_cached(self) -> bool:
+        """Return whether the informer has received all writes."""
+        get = self._context.record_sets.get
+        deleted = (get(self._live[key].key) for key in self._deletions)
+        return all(
+            each is None or (each.deleting and UNDO_ANNOTATION not in each.meta.annotations) for each in deleted
+        ) and all(
+            (each := get(key)) and int(each.meta.resource_version) >= version for key, version in self._versions.items()
+        )
+
+    async def _write_all(self, keys: list[RRsetKey], *, dry_run: bool = False) -> None:
+        for start in range(0, len(keys), _CONCURRENCY):
+            writes = [self._write(key, dry_run=dry_run) for key in keys[start : start + _CONCURRENCY]]
+            for result in await asyncio.gather(*writes, return_exceptions=True):  # No write may outlive a failure.
+                if isinstance(result, BaseException):
+                    raise result
+
+    async def _write(self, key: RRsetKey, *, dry_run: bool = False) -> ObjectMeta:
+        old, manifest, writer = self._live.get(key), self._upserts.get(key), self._changes[key].writer
+        manager, namespace = f"update-key/{writer}"[:128], self._scope.namespace
+        if manifest is None:
+            meta = self._live[key].meta
+            if not dry_run and writer not in ("", self.before[key].writer):
+                await self._annotate(meta, {KEY_ANNOTATION: writer}, manager)
+            with suppress(NotFound):
+                await self._client.delete(
+                    RECORD_SETS, namespace=namespace, name=meta.name, uid=meta.uid, dry_run=dry_run
+                )
+            return meta
+        if old is None:
+            stored = await self._client.create(RECORD_SETS, manifest, field_manager=manager)
+        else:
+            patch = {
+                "metadata": {"uid": old.meta.uid, "annotations": manifest["metadata"]["annotations"]},
+                "spec": dict.fromkeys(present_body_fields(old.spec)) | manifest["spec"],
+            }
+            stored = await self._client.patch_merge(
+                RECORD_SETS, patch, namespace=namespace, name=old.meta.name, field_manager=manager
+            )
+        meta = ObjectMeta.parse(stored)
+        self._versions[meta.key] = int(meta.resource_version)
+        return meta
+
+    async def _annotate(self, meta: ObjectMeta, annotations: dict[str, str | None], manager: str | None = None) -> None:
+        patch = {"metadata": {"uid": meta.uid, "annotations": annotations}}
+        with suppress(NotFound):
+            stored = await self._client.patch_merge(
+                RECORD_SETS, patch, namespace=meta.namespace, name=meta.name, field_manager=manager
+            )
+            if meta.key in self._versions:
+                self._versions[meta.key] = int(stored["metadata"]["resourceVersion"])
+
+    def _build_manifest(self, key: RRsetKey) -> dict[str, Any]:
+        (name, code), content, (namespace, zone) = key, self._changes[key], self._scope
+        kind = type_name(code)
+        try:
+            body = decode_rrset(RecordType(kind), (value.rdata for value in content.values.values()))
+        except ValueError as error:
+            raise RejectedError(f"A RecordSet cannot represent {name} {kind}: {error}") from error
+        names = (object_name(zone, name, kind) + (f"-{number}" if number else "") for number in count())
+        unused = (each for each in names if self._context.record_sets.get(ObjectKey(namespace, each)) is None)
+        origins = {digest(rdata): (value.key, value.expires_at) for rdata, value in content.values.items()}
+        metadata = {
+            "namespace": namespace,
+            "name": self._live[key].meta.name if key in self._live else next(unused),
+            "labels": {DYNAMIC_LABEL: "true"},
+            "annotations": {KEY_ANNOTATION: content.writer, VALUES_ANNOTATION: dump_json(origins).decode()},
+        }
+        spec = {
+            "zoneRef": zone._asdict(),
+            "provider": self._provider.dump(),
+            "name": name,
+            "type": kind,
+            "ttl": content.ttl,
+        }
+        return {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec | body}

@@ -1,0 +1,95 @@
+"""Create UpdateKeys, and send updates written in a subset of nsupdate's syntax."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from base64 import b64encode
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Any
+
+import dns.asyncquery
+import dns.edns
+import dns.message
+import dns.query
+import dns.rcode
+import dns.tsig
+import dns.update
+
+from controllers.api.group import SECRETS
+from controllers.api.update_key import UPDATE_KEYS
+from tests.product.claim import ZONE, manifest
+from tests.product.harness import TIMEOUT_S, Harness, condition
+
+
+@dataclass(frozen=True, slots=True)
+class Updater:
+    port: int
+    domain: str
+    key: dns.tsig.Key | None
+
+    def build(self, *lines: str) -> dns.update.UpdateMessage:
+        """Build a message from `add NAME TTL TYPE DATA` and `delete|present|absent NAME [TYPE [DATA]]` lines."""
+        message = dns.update.UpdateMessage(self.domain, keyring=self.key)
+        message.use_edns(options=[dns.edns.GenericOption(dns.edns.OptionType.COOKIE, secrets.token_bytes(8))])
+        for line in lines:
+            verb, *args = line.split(maxsplit=4 if line.startswith("add") else 3)
+            getattr(message, verb)(*args)
+        return message
+
+    def signed_query(self, owner: str, rdtype: str) -> dns.message.Message:
+        query = dns.message.make_query(f"{owner}.{self.domain}".removeprefix("@."), rdtype)
+        query.use_tsig(self.key)
+        return query
+
+    async def exchange(self, message: dns.message.Message, *, udp: bool = False) -> dns.message.Message:
+        """Send a message and verify the response's signature."""
+        async with asyncio.timeout(TIMEOUT_S):
+            if udp:
+                return await dns.asyncquery.udp(message, "127.0.0.1", port=self.port)
+            return await dns.asyncquery.tcp(message, "127.0.0.1", port=self.port)
+
+    async def send(self, *lines: str, udp: bool = False) -> str:
+        return (await self.exchange(self.build(*lines), udp=udp)).rcode().name
+
+    async def send_wire(self, wire: bytes) -> str:
+        """Send exact bytes, and return the TSIG error or else the RCODE."""
+        async with asyncio.timeout(TIMEOUT_S):
+            reader, writer = await asyncio.open_connection("127.0.0.1", self.port)
+            with closing(writer):
+                writer.write(len(wire).to_bytes(2) + wire)
+                reply = dns.message.from_wire(
+                    await reader.readexactly(int.from_bytes(await reader.readexactly(2))), False
+                )
+        return dns.rcode.to_text(dns.rcode.Rcode(reply.tsig_error or reply.rcode()), tsig=True)
+
+    def transfer(self) -> set[str]:
+        """Return the zone's records without the SOA and apex NS."""
+        messages = dns.query.xfr("127.0.0.1", self.domain, port=self.port, keyring=self.key, lifetime=TIMEOUT_S)
+        return {
+            f"{rrset.name} {rrset.ttl} {rrset.rdtype.name} {rdata}"
+            for message in messages
+            for rrset in message.answer
+            for rdata in rrset
+            if rrset.name or rrset.rdtype.name not in ("SOA", "NS")
+        }
+
+
+def key_manifests(namespace: str, name: str, **spec: Any) -> tuple[dns.tsig.Key, dict[str, Any], dict[str, Any]]:
+    """Return a key, its Secret and its UpdateKey."""
+    secret, metadata = secrets.token_bytes(32), {"metadata": {"namespace": namespace, "name": name}}
+    spec = {"zoneRef": {"name": ZONE}, "secretRef": {"name": name}, "names": ["*"], "types": ["*"], **spec}
+    return (
+        dns.tsig.Key(f"{name}.{namespace}", secret),
+        {"apiVersion": "v1", "kind": "Secret", **metadata, "data": {"secret": b64encode(b64encode(secret)).decode()}},
+        manifest("UpdateKey", name, spec) | metadata,
+    )
+
+
+async def create_key(harness: Harness, name: str = "key", **spec: Any) -> Updater:
+    key, secret, update_key = key_manifests(harness.namespace, name, **spec)
+    await harness.client.create(SECRETS, secret)
+    await harness.client.create(UPDATE_KEYS, update_key)
+    await harness.until_exists(UPDATE_KEYS, name, lambda obj: condition(obj, "Accepted") is not None)
+    return Updater(harness.server.port, harness.domain, key)
