@@ -208,6 +208,33 @@ manager:
   topologySpreadConstraints: []
   priorityClassName: ""
 
+# The gateway for dynamic updates (RFC 2136). It uses the manager's image and log settings.
+updateGateway:
+  # The gateway can write RecordSets and get Secrets in all namespaces.
+  enabled: false
+  service:
+    # Name servers forward updates to this Service. Expose it only for external clients without the hosted provider.
+    type: ClusterIP
+    annotations: {}
+  serviceAccount:
+    # If false, the ServiceAccount must already exist.
+    create: true
+    # Defaults to dns-api-update-gateway.
+    name: ""
+    annotations: {}
+  resources:
+    requests:
+      cpu: 50m
+      memory: 192Mi
+    limits:
+      memory: 768Mi
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  affinity: {}
+  tolerations: []
+  priorityClassName: ""
+
 # Replaces dns-api in object names and in the app.kubernetes.io/name label. Set it only when you install, because selectors are immutable.
 nameOverride: ""
 # Replaces dns-api in object names, and takes precedence over nameOverride.

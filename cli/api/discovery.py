@@ -21,6 +21,7 @@ COMPLETION_TYPES: Final = (
     "hostedzones",
     "recordwithdrawals",
     "recordwithdrawalwaivers",
+    "updatekeys",
     "endpointrecordsets",
     "route53identities",
     "cloudflareidentities",

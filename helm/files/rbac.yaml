@@ -513,6 +513,95 @@ sources:
       - list
       - watch
     namespaced: []
+updateGateway:
+  cluster:
+  - apiGroups:
+    - ''
+    resources:
+    - namespaces
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - ''
+    resources:
+    - secrets
+    verbs:
+    - get
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - providers
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - recordsets
+    verbs:
+    - create
+    - delete
+    - list
+    - patch
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - updatekeys
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - updatekeys/status
+    verbs:
+    - patch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zoneclasses
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zones
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
+    - zoneunits
+    verbs:
+    - list
+    - watch
+  - apiGroups:
+    - hosted.dns.appthrust.io
+    resources:
+    - hostedzones
+    verbs:
+    - get
+  namespaced:
+  - apiGroups:
+    - coordination.k8s.io
+    resources:
+    - leases
+    verbs:
+    - create
+  - apiGroups:
+    - coordination.k8s.io
+    resources:
+    - leases
+    resourceNames:
+    - dns-api-update-gateway
+    verbs:
+    - get
+    - update
 server:
 - apiGroups:
   - hosted.dns.appthrust.io

@@ -10,7 +10,7 @@
 {{/* The name of a component's ServiceAccount. Takes (list $ COMPONENT). */}}
 {{- define "dns-api.service-account" -}}
 {{- $values := (first .).Values }}
-{{- $accounts := dict "manager" $values.serviceAccount "server" $values.providers.hosted.server.serviceAccount }}
+{{- $accounts := dict "manager" $values.serviceAccount "server" $values.providers.hosted.server.serviceAccount "update-gateway" $values.updateGateway.serviceAccount }}
 {{- dig (last .) "name" "" $accounts | default (printf "%s-%s" (include "dns-api.fullname" (first .)) (last .)) | quote }}
 {{- end }}
 

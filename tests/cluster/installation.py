@@ -18,6 +18,7 @@ from tools.chart import BIN, CHART, NAMESPACE, Manifest, render
 from tools.control_plane import ControlPlane
 
 SETTINGS: Final = (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
+WITH_UPDATE_GATEWAY: Final = (*SETTINGS, "updateGateway.enabled=true")
 WEBHOOK: Final = "dns-api-webhook"
 WEBHOOK_SERVICE: Final = "dns-api-webhook-service"
 SERVER_SERVICE: Final = "dns-api-server"
@@ -92,6 +93,10 @@ class Installation:
             "--drain-delay": "0",
         }
         return self._args("server", name, overrides, None)
+
+    def update_gateway_args(self, dns_port: int, http_port: int) -> list[str]:
+        overrides = {"--listen": f":{dns_port}", "--metrics-listen": f"127.0.0.1:{http_port}"}
+        return self._args("update-gateway", "update-gateway", overrides, None)
 
     def _args(self, component: str, name: str, overrides: Mapping[str, str | None], api_port: int | None) -> list[str]:
         args = []

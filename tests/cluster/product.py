@@ -107,16 +107,24 @@ class ClusterProduct(Product):
             thread.submit(asyncio.run, self._publish_endpoints()).result()
         installation.enable_admission()
         webhook_port, http_port = free_ports(2)
-        self._http_port = http_port
+        self._http_ports = [http_port]
         installation.publish_webhook_endpoints(webhook_port)
         args = [each for each in self._options if each not in ONLY_UP]
         self._manager_args = [*installation.manager_args(MANAGER, webhook_port), *args]
         servers = installation.server_args(SERVER_NAME, self.dns.port, http_port, self.data_dir / "snapshots")
         self._environment = {"POD_NAME": MANAGER, "POD_NAMESPACE": NAMESPACE}
         folder = self.log.parent
+        gateways = []
+        if any(each.startswith("--update-gateway=") for each in servers):
+            dns_port, http_port = free_ports(2)
+            self._http_ports.append(http_port)
+            servers.append(f"--update-gateway=localhost:{dns_port}")
+            command = [*ENTRY, *installation.update_gateway_args(dns_port, http_port)]
+            gateways.append(ManagedProcess(command, folder / "update-gateway.log"))
         self._programs = [
             ManagedProcess([*ENTRY, *self._manager_args], self.log, self._environment),
             ManagedProcess([*ENTRY, *servers], folder / "server.log"),
+            *gateways,
         ]
 
     async def _publish_endpoints(self) -> None:
@@ -128,7 +136,7 @@ class ClusterProduct(Product):
     def _is_ready(self) -> bool:
         for each in self._programs:
             each.assert_running()
-        return self._is_leader() and self._serves()
+        return self._is_leader() and all(map(self._serves, self._http_ports))
 
     def _is_leader(self) -> bool:
         try:
@@ -152,9 +160,9 @@ class ClusterProduct(Product):
             for each in ours
         )
 
-    def _serves(self) -> bool:
+    def _serves(self, port: int) -> bool:
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self._http_port}/readyz", timeout=5):
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz", timeout=5):
                 return True
         except OSError:
             return False

@@ -29,6 +29,7 @@ CASES = {
     "hosted-in-one-namespace": (*only_providers("hosted"), "providers.hosted.server.watchNamespace=zones"),
     "without-webhook": ("webhook.service.enabled=false",),
     "gateways": (*ALL_DISABLED, "endpoint.gatewaySource.enabled=true"),
+    "update-gateway": (*ALL_DISABLED, "updateGateway.enabled=true"),
     "everything": (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true"),
 }
 SNAPSHOTS = "hosted.dns.appthrust.io"
@@ -42,7 +43,7 @@ def permissions(account: str, *settings: str) -> frozenset[Permission]:
 def test_permissions_match_golden_files(case: str) -> None:
     lines = [
         f"{account}: {permission}"
-        for account in ("dns-api-manager", "dns-api-server")
+        for account in ("dns-api-manager", "dns-api-server", "dns-api-update-gateway")
         for permission in sorted(map(str, permissions(account, *CASES[case])))
     ]
     text = "".join(f"{line}\n" for line in lines)

@@ -24,6 +24,9 @@
 - --drain-delay={{ $server.drainDelaySeconds }}
 - --log-level={{ $server.log.level }}
 - --log-format={{ $server.log.format }}
+{{- if .Values.updateGateway.enabled }}
+- --update-gateway={{ include "dns-api.fullname" . }}-update-gateway.{{ .Release.Namespace }}.svc:53
+{{- end }}
 {{- with $server.watchNamespace }}
 - --namespace={{ . }}
 {{- end }}

@@ -45,6 +45,15 @@ spec:
       protocol: UDP
     - port: 53
       protocol: TCP
+  {{- if .Values.updateGateway.enabled }}
+  - ports:
+    - port: 5354
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          {{- include "dns-api.selector" (list $ "update-gateway") | nindent 10 }}
+  {{- end }}
   {{- with $policy.server.extraEgressPorts }}
   - ports:
       {{- toYaml . | nindent 4 }}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import subprocess
 from base64 import b64encode
 from contextlib import closing
 from dataclasses import dataclass
@@ -29,10 +30,18 @@ class Updater:
     domain: str
     key: dns.tsig.Key | None
 
+    @property
+    def key_option(self) -> str:
+        assert self.key is not None
+        return f"-yhmac-sha256:{self.key.name}:{b64encode(self.key.secret).decode()}"
+
     def build(self, *lines: str) -> dns.update.UpdateMessage:
         """Build a message from `add NAME TTL TYPE DATA` and `delete|present|absent NAME [TYPE [DATA]]` lines."""
         message = dns.update.UpdateMessage(self.domain, keyring=self.key)
-        message.use_edns(options=[dns.edns.GenericOption(dns.edns.OptionType.COOKIE, secrets.token_bytes(8))])
+        # The cookie keeps equal updates with the same ID from being retransmissions.
+        message.use_edns(
+            request_payload=65535, options=[dns.edns.GenericOption(dns.edns.OptionType.COOKIE, secrets.token_bytes(8))]
+        )
         for line in lines:
             verb, *args = line.split(maxsplit=4 if line.startswith("add") else 3)
             getattr(message, verb)(*args)
@@ -74,6 +83,14 @@ class Updater:
             for rdata in rrset
             if rrset.name or rrset.rdtype.name not in ("SOA", "NS")
         }
+
+
+def nsupdate(port: int, key_option: str, *lines: str) -> None:
+    """Run BIND's client, which finds the zone with an SOA query."""
+    script = "\n".join([f"server 127.0.0.1 {port}", *lines, "send", ""])
+    command = ["nsupdate", "-u", "30", key_option]
+    done = subprocess.run(command, input=script, capture_output=True, text=True, timeout=2 * TIMEOUT_S, check=False)
+    assert (done.returncode, done.stderr) == (0, ""), done.stderr
 
 
 def key_manifests(namespace: str, name: str, **spec: Any) -> tuple[dns.tsig.Key, dict[str, Any], dict[str, Any]]:

@@ -1,0 +1,29 @@
+{{- if and .Values.updateGateway.enabled .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  namespace: {{ .Release.Namespace }}
+  {{- include "dns-api.update-gateway-metadata" . | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "dns-api.selector" (list $ "update-gateway") | nindent 6 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+  - ports:
+    - {port: 5354, protocol: UDP}
+    - {port: 5354, protocol: TCP}
+  - ports:
+    - {port: 8080, protocol: TCP}
+    {{- with .Values.networkPolicy.metricsFrom }}
+    from:
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
+  egress:
+  - ports:
+    - {port: 53, protocol: UDP}
+    - {port: 53, protocol: TCP}
+    {{- range .Values.networkPolicy.apiServerPorts }}
+    - {port: {{ . }}, protocol: TCP}
+    {{- end }}
+{{- end }}

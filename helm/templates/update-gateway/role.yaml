@@ -1,0 +1,27 @@
+{{- if and .Values.updateGateway.enabled .Values.rbac.create }}
+{{- $rules := (.Files.Get "files/rbac.yaml" | fromYaml).updateGateway }}
+{{- range $kind, $granted := dict "ClusterRole" $rules.cluster "Role" $rules.namespaced }}
+{{- $metadata := include "dns-api.update-gateway-metadata" $ }}
+{{- if eq $kind "Role" }}{{ $metadata = printf "namespace: %s\n%s" $.Release.Namespace $metadata }}{{ end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}
+metadata:
+  {{- $metadata | nindent 2 }}
+rules:
+{{ toYaml $granted }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}Binding
+metadata:
+  {{- $metadata | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: {{ $kind }}
+  name: {{ include "dns-api.fullname" $ }}-update-gateway
+subjects:
+- kind: ServiceAccount
+  namespace: {{ $.Release.Namespace }}
+  name: {{ include "dns-api.service-account" (list $ "update-gateway") }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,169 @@
+"""Dynamic updates with every provider, and with a gateway that crashes or whose writes are rejected."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
+from functools import partial
+from itertools import count
+from typing import Any
+
+import pytest
+
+from controllers.api.group import RECORD_SETS
+from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
+from controllers.apps.update.listener import listen
+from controllers.apps.update.writer import Transaction
+from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.manager import build_update_gateway
+from kube.client import Client
+from kube.errors import Forbidden, Unavailable
+from server.answer.forward import exchange
+from server.config import Address, ServerConfig
+from tests.conformance.drivers import rrset
+from tests.conformance.harness import CLOUDS, OWNER, Harness, key_of, record_set, start_harness, zone
+from tests.product.update.client import Updater, key_manifests, nsupdate
+from tests.server.async_server import run_server
+from tools.ports import free_port
+
+INITIAL = ("add changed 60 A 192.0.2.1", "add deleted 60 A 192.0.2.1")
+UPDATE = ("add added 60 A 192.0.2.2", "add changed 60 A 192.0.2.2", "delete deleted")
+
+
+@pytest.fixture(scope="module")
+def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
+    with start_harness(tmp_path_factory.mktemp("updates")) as harness:
+        yield harness
+
+
+@asynccontextmanager
+async def run_gateway(client: Client, server_port: int, port: int) -> AsyncIterator[None]:
+    """Run a gateway, and a name server without zones that forwards to it."""
+    core = CoreInformers.from_client(client)
+    gateway = build_update_gateway(client, core)
+    tasks = [asyncio.create_task(each.run()) for each in core]
+    config = ServerConfig(
+        (Address("127.0.0.1", server_port),), update_gateway=partial(exchange, Address("127.0.0.1", port))
+    )
+    try:
+        async with asyncio.timeout(60):
+            await asyncio.gather(*(each.synced.wait() for each in core))
+            tasks.append(asyncio.create_task(gateway.run()))
+            await gateway.ready.wait()
+        async with listen(gateway, "127.0.0.1", port), run_server(config):
+            yield
+    finally:
+        for task in reversed(tasks):
+            task.cancel()
+            await asyncio.wait([task])
+
+
+class Scenario:
+    def __init__(self, harness: Harness, provider: str) -> None:
+        self.harness, self.run, self.driver = harness, harness._run, harness.drivers[provider]
+        self.domain = harness.new_domain()
+        self.zone = zone(OWNER, provider, self.domain)
+        key, secret, update_key = key_manifests(OWNER, self.domain, zoneRef=key_of(self.zone))
+        harness.publish(self.zone)
+        harness.apply(secret)
+        self.run(harness._client.create(UPDATE_KEYS, update_key))
+        self.updater, self.direct = (Updater(free_port(), self.domain, key) for _ in range(2))
+
+    @contextmanager
+    def gateway(self) -> Iterator[None]:
+        stack = AsyncExitStack()
+        self.run(stack.enter_async_context(run_gateway(self.harness._client, self.updater.port, self.direct.port)))
+        try:
+            yield
+        finally:
+            self.run(stack.aclose())
+
+    def send(self, *lines: str) -> str:
+        return self.run(self.updater.send(*lines))
+
+    def served(self) -> list[int]:
+        """Return the number of records at `added`, `changed` and `deleted`."""
+        return [
+            len(self.driver.lookup(self.domain, f"{name}.{self.domain}", "A"))
+            for name in ("added", "changed", "deleted")
+        ]
+
+    def wait_until_served(self, expected: list[int]) -> None:
+        for _ in self.harness.poll(self.served):
+            self.harness.wait_until_idle()
+            if self.served() == expected:
+                return
+
+
+@pytest.mark.parametrize("provider", CLOUDS)
+def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.update.controller.PROVIDER_WAIT_S", 30)
+    scenario = Scenario(harness, provider)
+    domain, updater = scenario.domain, scenario.updater
+    scenario.driver.set_addresses(domain, f"foreign.{domain}", "192.0.2.9")
+    harness.restart_manager()  # Discards the provider's cached listing.
+    with scenario.gateway():
+        assert scenario.run(scenario.direct.send(*INITIAL, udp=True)) == "NOERROR"
+        lines = (f"add added.{domain} 60 A 192.0.2.2", f"delete deleted.{domain}")
+        scenario.run(asyncio.to_thread(nsupdate, updater.port, updater.key_option, *lines))
+        scenario.wait_until_served([1, 1, 0])
+        assert scenario.send("add changed 60 A 192.0.2.2", "add foreign 60 A 192.0.2.2") == "REFUSED"
+        assert scenario.run(asyncio.to_thread(updater.transfer)) == {"added 60 A 192.0.2.2", "changed 60 A 192.0.2.1"}
+        scenario.wait_until_served([1, 1, 0])
+        assert scenario.driver.lookup(domain, f"foreign.{domain}", "A") == rrset("A", "192.0.2.9")
+
+
+def fail_writes(patch: pytest.MonkeyPatch, errors: Iterator[Exception | None]) -> None:
+    """Raise the next of `errors` before each of the gateway's RecordSet writes."""
+    for name in ("_write", "_annotate"):
+
+        async def write(*args: Any, original: Any = getattr(Transaction, name), **options: Any) -> Any:
+            if not options.get("dry_run") and (error := next(errors, None)):
+                raise error
+            return await original(*args, **options)
+
+        patch.setattr(Transaction, name, write)
+
+
+def test_crash_after_any_write_publishes_nothing(harness: Harness) -> None:
+    scenario = Scenario(harness, "hosted")
+    with scenario.gateway():
+        assert scenario.send(*INITIAL) == "NOERROR"
+    for writes in (1, 2, 3):
+        with pytest.MonkeyPatch.context() as patch, scenario.gateway():
+            fail_writes(patch, (Unavailable("crashed") if each >= 0 else None for each in count(-writes)))
+            assert scenario.send(*UPDATE) == "SERVFAIL"
+        assert UNDO_ANNOTATION in str(harness.list_objects(RECORD_SETS))
+        harness.publish(record_set(OWNER, scenario.zone, f"unrelated{writes}", "A", "192.0.2.3"))
+        assert scenario.served() == [0, 1, 1]
+        with scenario.gateway():
+            assert (
+                scenario.send("absent added", "present changed A 192.0.2.1", "present deleted", *INITIAL) == "NOERROR"
+            )
+            assert scenario.served() == [0, 1, 1]
+
+
+def test_admission_denial_rolls_back_earlier_writes(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    scenario = Scenario(harness, "hosted")
+    with scenario.gateway():
+        assert scenario.send(*INITIAL) == "NOERROR"
+        fail_writes(monkeypatch, iter([None, None, Forbidden("denied by policy")]))
+        assert scenario.send(*UPDATE) == "REFUSED"
+        assert scenario.send("absent added", "present changed A 192.0.2.1", *UPDATE) == "NOERROR"
+        assert scenario.served() == [1, 2, 0]
+
+
+def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    scenario = Scenario(harness, "hosted")
+    replay = partial(scenario.updater.send_wire, scenario.updater.build("absent added", UPDATE[0]).to_wire())
+    with scenario.gateway():
+        assert [scenario.run(replay()) for _ in range(2)] == ["NOERROR"] * 2
+        assert scenario.send("delete added") == scenario.run(replay()) == "NOERROR"
+    with scenario.gateway():
+        assert scenario.run(replay()) == "NOERROR"
+        monkeypatch.setattr("controllers.apps.update.keys.PERSISTED_UPDATES", 1)
+        assert scenario.send("delete other") == "NOERROR"
+    with scenario.gateway():
+        assert scenario.run(replay()) == "BADTIME"
+    assert scenario.served() == [0, 0, 0]
