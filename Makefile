@@ -178,7 +178,7 @@ sbom: setup ## Write a CycloneDX SBOM of .venv to sbom.json
 bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, if installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
 
-bench-summary bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## Run one benchmark
+bench-summary bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
 bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver

@@ -46,6 +46,7 @@ nav:
     - guides/external.md
   - Records:
     - guides/endpoints.md
+    - guides/dynamic-updates.md
     - guides/change-guard.md
     - guides/ownership.md
     - guides/withdrawals.md

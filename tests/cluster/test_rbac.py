@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.audit import AuditRequest, read_requests, used_permissions
-from tests.cluster.installation import SETTINGS
+from tests.cluster.installation import WITH_UPDATE_GATEWAY
 from tests.controllers.providers.shared.example_provider import PENS
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import render
 
 AUDIT = os.environ.get("DNS_API_KUBE_AUDIT_OF_ALL", "")
-ACCOUNTS = ("dns-api-manager", "dns-api-server")
+ACCOUNTS = ("dns-api-manager", "dns-api-server", "dns-api-update-gateway")
 MAY_BE_UNUSED = {
     "dns-api-manager: get configmaps extension-apiserver-authentication in kube-system": "part of a built-in role",
     "dns-api-manager: get hostedzones.hosted.dns.appthrust.io": "read after a create conflict",
@@ -31,13 +31,13 @@ pytestmark = pytest.mark.skipif(not AUDIT, reason="needs the audit logs of all s
 def requests() -> list[AuditRequest]:
     logs = sorted(Path(AUDIT).glob("*.log"))
     found = [each for log in logs for each in read_requests(log) if not each.permission.group.endswith(PENS.group)]
-    assert {each.account for each in found} == set(ACCOUNTS)
+    assert {each.account for each in found} >= set(ACCOUNTS[:2])  # The short run has no update gateway.
     return found
 
 
 @pytest.fixture(scope="module")
 def granted() -> dict[str, frozenset[Permission]]:
-    manifests = render(*SETTINGS)
+    manifests = render(*WITH_UPDATE_GATEWAY)
     return {account: granted_permissions(manifests, account) for account in ACCOUNTS}
 
 

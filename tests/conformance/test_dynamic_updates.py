@@ -72,12 +72,13 @@ class Scenario:
 
     @contextmanager
     def gateway(self) -> Iterator[None]:
-        stack = AsyncExitStack()
+        stack, queues = AsyncExitStack(), list(self.harness._queues)
         self.run(stack.enter_async_context(run_gateway(self.harness._client, self.updater.port, self.direct.port)))
         try:
             yield
         finally:
             self.run(stack.aclose())
+            self.harness._queues[:] = queues  # The queue of a stopped gateway never becomes idle.
 
     def send(self, *lines: str) -> str:
         return self.run(self.updater.send(*lines))
@@ -116,14 +117,14 @@ def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypa
 
 def fail_writes(patch: pytest.MonkeyPatch, errors: Iterator[Exception | None]) -> None:
     """Raise the next of `errors` before each of the gateway's RecordSet writes."""
-    for name in ("_write", "_annotate"):
+    for method in (Transaction._write, Transaction._annotate):
 
-        async def write(*args: Any, original: Any = getattr(Transaction, name), **options: Any) -> Any:
+        async def write(*args: Any, original: Any = method, **options: Any) -> Any:
             if not options.get("dry_run") and (error := next(errors, None)):
                 raise error
             return await original(*args, **options)
 
-        patch.setattr(Transaction, name, write)
+        patch.setattr(Transaction, method.__name__, write)
 
 
 def test_crash_after_any_write_publishes_nothing(harness: Harness) -> None:

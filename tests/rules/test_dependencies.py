@@ -91,7 +91,7 @@ def test_every_optional_dependency_has_an_install_hint() -> None:
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["optional-dependencies"]
     providers = distributions_by_module()
     hinted = {(extra, canonical(name)) for module, extra in EXTRA_BY_MODULE.items() for name in providers[module]}
-    runtime_extras = extras.keys() - {"dev", "docs", "lint", "test"}
+    runtime_extras = extras.keys() - {"dev", "docs", "interop", "lint", "test"}
     runtime_extras -= {provider.name for provider in REGISTRATIONS if provider.libraries}  # `enable` gives the hint.
     optional = {(extra, requirement_name(line)) for extra in runtime_extras for line in extras[extra]}
     assert {name for _, name in optional - hinted} <= {"dns-api"}, "extend EXTRA_BY_MODULE"

@@ -22,8 +22,10 @@ from tests.product.update.client import nsupdate
 async def test_acme_key_works_with_nsupdate_until_it_is_deleted(
     product: Product, harness: Harness, tmp_path: Path
 ) -> None:
+    cli = Cli({"KUBECONFIG": str(product.kubeconfig)})
+
     async def run(*args: str) -> str:
-        return await asyncio.to_thread(Cli(product.kubeconfig, harness.namespace).ok, "key", *args)
+        return await asyncio.to_thread(cli.in_namespace(harness.namespace).ok, "key", *args)
 
     def add(owner: str) -> None:
         nsupdate(product.dns.port, f"-k{tmp_path / 'key'}", f"add {owner}.{harness.domain} 60 TXT token")
@@ -36,7 +38,7 @@ async def test_acme_key_works_with_nsupdate_until_it_is_deleted(
     with pytest.raises(AssertionError, match="REFUSED"):
         add("www")
     assert (await run("list")).split()[-3:] == ["_acme-challenge,_acme-challenge.*", "TXT", "Accepted"]
-    await asyncio.to_thread(Cli(product.kubeconfig).ok, "backup", str(tmp_path / "backup"))
+    await asyncio.to_thread(cli.ok, "backup", str(tmp_path / "backup"))
     backup = load_backup(tmp_path / "backup")
     assert ObjectKey(harness.namespace, "acme") in backup[UPDATE_KEYS]
     assert ObjectKey(harness.namespace, "acme-tsig") in backup[SECRETS]

@@ -131,10 +131,10 @@ async def test_change_guard_refuses_the_whole_update(harness: Harness) -> None:
     await harness.apply(guarded)
     await harness.until_condition(ZONE_CLASSES, ZONE_CLASS, "Accepted", "True", "Accepted")
     updater = await create_key(harness)
-    text = " ".join(["x" * 255] * 30)  # Large enough for a transfer with several messages.
-    assert await updater.send(*(f"add {name} 60 TXT {text}" for name in "abc")) == "NOERROR"
+    text = " ".join(["x" * 255] * 12)  # Large enough for a transfer with several messages.
+    assert await updater.send(*(f"add {name} 60 TXT {text} {end}" for name in "abc" for end in "12")) == "NOERROR"
     assert await updater.send(ADD, "delete a", "delete b") == "REFUSED"
-    assert sorted(line[0] for line in updater.transfer()) == ["a", "b", "c"]
+    assert sorted(line[0] for line in updater.transfer()) == list("aabbcc")
 
 
 async def test_records_and_request_rate_are_bounded(harness: Harness) -> None:
