@@ -24,7 +24,7 @@ Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
 
 MAX_PENDING: Final = 512
 MAX_PENDING_PER_CLIENT: Final = 128
-UDP_RATE_PER_S: Final = 1000
+UDP_RATE_PER_S: Final = 500
 UDP_CLIENT_RATE_PER_S: Final = 200
 _CLIENT_BUCKETS: Final = 1024
 _CONNECT_TIMEOUT_S: Final = 2.0

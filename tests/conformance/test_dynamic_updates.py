@@ -9,6 +9,7 @@ from functools import partial
 from itertools import count
 from typing import Any
 
+import dns.message
 import pytest
 
 from controllers.api.group import RECORD_SETS
@@ -106,6 +107,9 @@ def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypa
     harness.restart_manager()  # Discards the provider's cached listing.
     with scenario.gateway():
         assert scenario.run(scenario.direct.send(*INITIAL, udp=True)) == "NOERROR"
+        for udp in (True, False):  # certbot and lego find the zone with unsigned queries.
+            assert scenario.run(updater.exchange(dns.message.make_query(domain, "SOA"), udp=udp)).answer
+        assert scenario.run(updater.exchange(dns.message.make_query("other.test", "SOA"))).rcode().name == "REFUSED"
         lines = (f"add added.{domain} 60 A 192.0.2.2", f"delete deleted.{domain}")
         scenario.run(asyncio.to_thread(nsupdate, updater.port, updater.key_option, *lines))
         scenario.wait_until_served([1, 1, 0])

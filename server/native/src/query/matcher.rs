@@ -8,7 +8,7 @@ use crate::name::leading_name;
 use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
 use crate::query::lookup::{Lookup, TRUNCATED};
 use crate::query::writer::Writer;
-use crate::record::{A, AAAA, OPT};
+use crate::record::{A, AAAA, OPT, SOA};
 use crate::table::{Catalog, QueryCounters, ThreadCounters};
 
 const HEADER_LEN: usize = 12;
@@ -170,6 +170,9 @@ impl Matcher {
                 self.parse_options(&catalog.cookies, &buffer[query.end + OPT_LEN..length], client?, stream)?;
         }
         let served = catalog.find(&self.name, qtype);
+        if served.is_none() && qtype == SOA {
+            return None; // The update gateway may know the zone.
+        }
         policy.qtypes.add(&served.map_or(&policy.out_of_zone, |zone| &zone.counters)[self.thread], qtype);
         let Some(zone) = served.and_then(|zone| zone.content.as_deref()) else {
             let error =
