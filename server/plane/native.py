@@ -82,6 +82,8 @@ class NativeMatcher(Matcher):
         super().__init__(catalog, policy)
         self.answer_datagram = super().answer  # type: ignore[assignment]  # A UDP reply is a single message.
         self._native = catalog.native.answer
+        if policy.forwarder is not None:
+            catalog.native.forward_soa()
         policy.options.cookies.subscribe(catalog.native.set_cookie_secrets)
 
     def answer(self, packet: bytes, client: str, transport: Transport = Transport.UDP) -> Reply:

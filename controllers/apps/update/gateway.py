@@ -150,7 +150,7 @@ class UpdateGateway:
             self._reconciler.submit(update)
             if rejection := await asyncio.shield(update.result):
                 raise rejection
-        except Exception as error:
+        except Exception as error:  # One update must not stop the gateway.
             failure, unexpected = _as_rejection(error), not isinstance(error, RejectedError | KubeError)
             log.warning("update rejected", rcode=failure.rcode.name, error=str(error), exc_info=unexpected)
             return str(failure), failure.rcode, failure.tsig_error

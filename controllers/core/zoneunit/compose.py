@@ -187,6 +187,7 @@ def _compose_committed(inputs: ZoneInputs, cache: CompositionCache) -> Compositi
     }
     committed = tuple(claim for claim in inputs.record_sets if claim.key not in paused)
     composition = _compose_records(replace(inputs, record_sets=committed), cache)
+    # This result also keeps the holder from converging, so later compositions still see it.
     waiting = condition_unknown(Reason.RECONCILING, "Waiting for the update gateway to finish or roll back an update.")
     return replace(
         composition,

@@ -44,6 +44,7 @@ from controllers.core.withdrawal.inventory import WithdrawalAcceptance, Withdraw
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.guard import confirmation_hash
 from controllers.core.zoneunit.inputs import (
+    ZONE_INDEX,
     CoreInformers,
     ZoneInputs,
     class_key_of,
@@ -314,17 +315,14 @@ def make_plan(
 def find_rejection(
     informers: CoreInformers, contracts: ContractCache, zone: ObjectKey, changed: Sequence[RecordSet]
 ) -> str | None:
-    """Return why one namespace's `changed` RecordSets would not all be accepted now, or None if they would be."""
-    inputs, names = gather(informers, contracts, zone), {claim.spec.name for claim in changed}
+    """Return why `changed` RecordSets would not all be accepted, or None. RecordSets must be indexed by ZONE_INDEX."""
+    existing, names = informers.record_sets.by_index(ZONE_INDEX, zone), {claim.spec.name for claim in changed}
+    inputs = gather(informers, contracts, zone, (claim.meta.namespace for claim in (*existing, *changed)))
     composed = {item.key: item.observed_generation for unit in inputs.units for item in unit.spec.record_sets}
     # Items stay as they are without their RecordSets, so unrelated RecordSets need no evaluation.
-    related = (
-        each for each in inputs.record_sets if each.spec.name in names or composed.get(each.key) != each.meta.generation
-    )
+    related = (each for each in existing if each.spec.name in names or composed.get(each.key) != each.meta.generation)
     claims = {claim.key: claim for claim in (*related, *changed)}
-    namespace = informers.namespaces.get(ObjectKey("", changed[0].meta.namespace))
-    labels = {**inputs.namespace_labels, **({namespace.name: namespace.labels} if namespace else {})}
-    composition = compose(replace(inputs, record_sets=tuple(claims.values()), namespace_labels=labels))
+    composition = compose(replace(inputs, record_sets=tuple(claims.values())))
     for claim in changed:
         if claim.key in composition.blocked:
             return "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."

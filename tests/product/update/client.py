@@ -75,7 +75,10 @@ class Updater:
 
     def transfer(self) -> set[str]:
         """Return the zone's records without the SOA and apex NS."""
-        messages = dns.query.xfr("127.0.0.1", self.domain, port=self.port, keyring=self.key, lifetime=TIMEOUT_S)
+        assert self.key is not None
+        messages = dns.query.xfr(
+            "127.0.0.1", self.domain, port=self.port, keyring={self.key.name: self.key}, lifetime=TIMEOUT_S
+        )
         return {
             f"{rrset.name} {rrset.ttl} {rrset.rdtype.name} {rdata}"
             for message in messages

@@ -118,6 +118,10 @@ impl Tables {
         self.publish(py, |catalog| catalog.set(apex, None)).map(|()| counters.as_ref().map(sum))
     }
 
+    fn forward_soa(&self, py: Python<'_>) -> PyResult<()> {
+        self.publish(py, |catalog| catalog.forward_soa = true)
+    }
+
     fn set_complete(&self, py: Python<'_>, complete: bool) -> PyResult<()> {
         self.publish(py, |catalog| catalog.complete = complete)
     }

@@ -170,8 +170,8 @@ impl Matcher {
                 self.parse_options(&catalog.cookies, &buffer[query.end + OPT_LEN..length], client?, stream)?;
         }
         let served = catalog.find(&self.name, qtype);
-        if served.is_none() && qtype == SOA {
-            return None; // The update gateway may know the zone.
+        if served.is_none() && qtype == SOA && catalog.forward_soa {
+            return None;
         }
         policy.qtypes.add(&served.map_or(&policy.out_of_zone, |zone| &zone.counters)[self.thread], qtype);
         let Some(zone) = served.and_then(|zone| zone.content.as_deref()) else {

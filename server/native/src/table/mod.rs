@@ -64,6 +64,8 @@ pub struct Catalog {
     pub zones: Buckets<Arc<[ServedZone]>>,
     /// Whether all zones are loaded, so that queries for other names can be refused.
     pub complete: bool,
+    /// Whether SOA queries outside all zones go to Python, which asks the update gateway.
+    pub forward_soa: bool,
     /// The lengths of all apexes seen so far. Lookups skip suffixes of other lengths.
     lengths: [bool; MAX_NAME_LEN + 1],
     pub cookies: Cookies,
@@ -72,7 +74,13 @@ pub struct Catalog {
 impl Catalog {
     pub fn new() -> Self {
         let zones = Buckets::new(ZONE_BUCKETS);
-        Catalog { zones, complete: false, lengths: [false; MAX_NAME_LEN + 1], cookies: Cookies::default() }
+        Catalog {
+            zones,
+            complete: false,
+            forward_soa: false,
+            lengths: [false; MAX_NAME_LEN + 1],
+            cookies: Cookies::default(),
+        }
     }
 
     pub fn get(&self, apex: &[u8]) -> Option<&ServedZone> {
