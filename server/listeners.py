@@ -93,7 +93,7 @@ class Listeners:
 
     async def start(self) -> None:
         for sockets in self._sockets:
-            self._tcp.append(TcpListener(sockets.tcp, sockets.address, self._context))
+            self._tcp.append(self._plane.make_tcp_listener(sockets.tcp, sockets.address, self._context))
             self._udp += (self._plane.make_udp_listener(sock, sockets.address, self._context) for sock in sockets.udp)
         for bound in self._tls:
             self._tcp.append(TcpListener(bound.tcp, bound.address, self._context, self._certificate))

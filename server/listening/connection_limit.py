@@ -53,6 +53,11 @@ class ConnectionLimiter:
     def __len__(self) -> int:
         return len(self._open)
 
+    @property
+    def room(self) -> int:
+        """The number of further connections that would be within the limits, whatever their clients."""
+        return min(self._capacity, self._limits.tcp_connections_per_client) - len(self._open)
+
     def acquire(self, connection: TrackedConnection) -> bool:
         """Admit a connection, evicting an idle one if necessary. Return False if there is no capacity."""
         if len(self._open) >= self._capacity and not self._evict_idle():

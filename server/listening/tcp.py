@@ -46,9 +46,12 @@ class Connection(asyncio.Protocol):
     """A client connection, which times out if the client stops sending queries or reading responses.
 
     `channel` is None for unencrypted TCP. The `closed` future completes when the connection ends.
+    `received` and `unsent` are left over from I/O that the listener did on the socket.
     """
 
-    def __init__(self, context: ListenerContext, server: Endpoint, channel: TlsChannel | None) -> None:
+    def __init__(
+        self, context: ListenerContext, server: Endpoint, channel: TlsChannel | None, received: bytes, unsent: bytes
+    ) -> None:
         loop = asyncio.get_running_loop()
         self.closed: asyncio.Future[None] = loop.create_future()
         self.last_activity_s = loop.time()
@@ -63,7 +66,8 @@ class Connection(asyncio.Protocol):
         self._client: Endpoint = ("", 0)
         self._proxy_buffer = bytearray()
         self._awaits_proxy = False
-        self._buffer = bytearray()
+        self._buffer = bytearray(received)
+        self._unsent = unsent
         self._at_eof = False
         self._can_write = asyncio.Event()
         self._can_write.set()
@@ -88,6 +92,11 @@ class Connection(asyncio.Protocol):
             return
         self._transport.set_write_buffer_limits(high=_WRITE_HIGH_WATER_BYTES)
         self._check_idle()
+        if self._buffer or self._unsent:
+            self._transport.write(self._unsent)
+            self._unsent = b""
+            self._has_backlog = True  # A transport cannot pause reading until this callback returns.
+            self._loop.call_soon(self._process_backlog)
 
     def connection_lost(self, exc: Exception | None) -> None:
         if self._idle_timer is not None:
@@ -374,14 +383,17 @@ class TcpListener:
         loop = asyncio.get_running_loop()
         self._server = await loop.create_server(self._accept, sock=self._socket, backlog=BACKLOG)
 
-    async def stop(self) -> None:
-        """Stop accepting connections, drain the open ones and close them."""
+    async def _stop_accepting(self) -> None:
         if self._server is None:
             self._socket.close()
             return
         for _ in range(_ACCEPT_ITERATIONS):
             await asyncio.sleep(0)  # Accept the connections already in the kernel's backlog.
         self._server.close()
+
+    async def stop(self) -> None:
+        """Stop accepting connections, drain the open ones and close them."""
+        await self._stop_accepting()
         for connection in list(self.connections):
             connection.drain()
         closed = [connection.closed for connection in self.connections]
@@ -393,9 +405,9 @@ class TcpListener:
         for connection in list(self.connections):
             connection.evict()
 
-    def _accept(self) -> Connection:
+    def _accept(self, received: bytes = b"", unsent: bytes = b"") -> Connection:
         channel = None if self._certificate is None else TlsChannel(self._certificate.context)
-        connection = Connection(self._context, self._address, channel)
+        connection = Connection(self._context, self._address, channel, received, unsent)
         self.connections.add(connection)
         connection.closed.add_done_callback(lambda _: self.connections.discard(connection))
         return connection

@@ -18,11 +18,13 @@ from server.answer.responder import AnswerPolicy
 from server.config import Address, RateLimitConfig, ServerConfig
 from server.listening.context import ListenerContext
 from server.listening.sockets import is_wildcard
+from server.listening.tcp import TcpListener
 from server.listening.udp import BATCH_SIZE, MAX_DRAIN_DATAGRAMS, TIME_SLICE_S, UdpListener, WildcardUdpListener
 from server.observe.query_log import Endpoint, Exchange
 from server.plane.catalog import NativeCatalog
 from server.plane.index import NativeIndex
 from server.plane.python import PythonPlane
+from server.plane.tcp import NativeTcpListener
 from server.protocol.address import NetworkSet
 from server.protocol.wire import ForwardedReply, Reply, Transport
 from server.transfer.message_writer import TransferEncoder
@@ -246,3 +248,8 @@ class NativePlane(PythonPlane):
         self._worker_count += 1
         limiter = context.limiter.native if isinstance(context.limiter, NativeRateLimiter) else None
         return NativeUdpListener(sock, address, context, self._native_catalog.native, limiter, self._worker_count)
+
+    def make_tcp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> TcpListener:
+        if context.proxies:
+            return super().make_tcp_listener(sock, address, context)
+        return NativeTcpListener(sock, address, context, self._native_catalog.native)

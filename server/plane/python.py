@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import socket
 
-from server.answer.matcher import Matcher
+from server.answer.matcher import CachingMatcher, Matcher
 from server.answer.rate_limit import ResponseRateLimiter
 from server.answer.responder import AnswerPolicy
 from server.config import Address, RateLimitConfig
 from server.listening.context import ListenerContext
+from server.listening.tcp import TcpListener
 from server.listening.udp import UdpListener, create_udp_listener
 from server.transfer.message_writer import TransferEncoder
 from server.zone.catalog import Catalog
@@ -25,7 +26,7 @@ class PythonPlane:
         """Run periodic cleanup. The Python data plane needs none."""
 
     def make_matcher(self, policy: AnswerPolicy) -> Matcher:
-        return Matcher(self.catalog, policy)
+        return (Matcher if policy.rotate_addresses else CachingMatcher)(self.catalog, policy)
 
     def make_limiter(self, config: RateLimitConfig) -> ResponseRateLimiter:
         return ResponseRateLimiter(config)
@@ -33,3 +34,6 @@ class PythonPlane:
     def make_udp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> UdpListener:
         """Create a listener for a socket that is already bound to `address`."""
         return create_udp_listener(sock, address, context)
+
+    def make_tcp_listener(self, sock: socket.socket, address: Address, context: ListenerContext) -> TcpListener:
+        return TcpListener(sock, address, context)

@@ -1,1 +1,1 @@
-"""In-memory zones: indexing, validation, lookup and compilation into precompiled answers."""
+"""In-memory zones: indexing, validation, lookup and encoding of answers."""

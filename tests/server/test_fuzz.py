@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from server.answer.compose import MAX_TCP_BYTES
-from server.answer.matcher import Matcher
+from server.answer.matcher import CachingMatcher, Matcher
 from server.answer.responder import META_TYPES
 from server.protocol.wire import Transport
 from server.zone.catalog import Catalog
@@ -39,7 +39,7 @@ def matcher() -> Matcher:
     catalog.complete = True
     for path in sorted(Path(ZONES).glob("*.zone")):
         catalog.replace(compile_zone(ZoneIndex.from_zone(read_zone_file(path, None))))
-    return Matcher(catalog)
+    return CachingMatcher(catalog)
 
 
 @st.composite

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Iterator
 
 import dns.message
+import dns.query
 import dns.rcode
 import pytest
 
@@ -42,6 +43,10 @@ def native(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def listeners(server: ThreadedServer) -> Iterator[UdpListener]:
     return iter(server.server.listeners._udp)
+
+
+def exchange(server: ThreadedServer, packet: bytes) -> dns.message.Message:
+    return dns.query.udp(dns.message.from_wire(packet), server.target.host, 20, server.target.port)
 
 
 def version(number: int) -> ZoneData:
@@ -96,14 +101,15 @@ def test_blocked_event_loop_sheds_slow_path_queries_but_fast_path_still_answers(
         assert blocked.wait(20)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.connect((server.target.host, server.target.port))
-            for _ in range(3000):
-                client.send(MISS)
-            answered = server.target.exchange(HIT)
+            for _ in range(30):
+                for _ in range(50):
+                    client.send(MISS)
+                answered = exchange(server, HIT)
         resume.set()
-        assert answered is not None
+        assert answered.answer
         server.wait_until(lambda: server.server.counters.udp_shed > 0, "queries shed")
         server.wait_until(lambda: server.target.host, "the event loop to resume")
-        assert server.target.exchange(MISS) is not None
+        assert exchange(server, MISS).answer
 
 
 def test_slow_path_batch_stops_at_time_limit() -> None:
@@ -114,7 +120,7 @@ def test_slow_path_batch_stops_at_time_limit() -> None:
         def process_batches() -> list[int]:
             for _ in range(100):
                 client.send(MISS)
-            assert server.target.exchange(HIT) is not None  # The worker has now queued all earlier queries.
+            assert exchange(server, HIT).answer  # The worker has now queued all earlier queries.
             before, answered = sum(server.server.counters.udp), []
             for limit_s in (0.0, 0.0, 60.0):
                 listener._process_batch(BATCH_SIZE, limit_s)
@@ -140,9 +146,9 @@ def test_flood_of_one_slow_path_kind_does_not_displace_another() -> None:
             for _ in range(30):
                 for _ in range(50):
                     flooder.sendto(MISS, address)
-                assert server.target.exchange(HIT) is not None
+                assert exchange(server, HIT).answer
             client.sendto(notify, address)
-            assert server.target.exchange(HIT) is not None
+            assert exchange(server, HIT).answer
             next(listeners(server))._process_batch(1)
             return client.recv(512)
 
@@ -173,7 +179,7 @@ def test_environment_variable_disables_native_listener(monkeypatch: pytest.Monke
     monkeypatch.setenv(PURE_PYTHON_ENV, "1")
     with run_in_thread(config()) as server:
         assert not any(isinstance(each, NativeUdpListener) for each in listeners(server))
-        assert server.target.exchange(HIT) is not None
+        assert exchange(server, HIT).answer
 
 
 def test_missing_extension_falls_back_to_python_and_warns_once() -> None:

@@ -179,6 +179,18 @@ def test_half_closed_connection_receives_all_responses() -> None:
         server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
 
 
+def test_first_response_is_complete_when_it_exceeds_socket_buffers() -> None:
+    with run_in_thread(config()) as server, socket.socket() as client:
+        server.server.listeners._sockets[0].tcp.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+        client.settimeout(WAIT_TIMEOUT_S)
+        client.connect((server.target.host, server.target.port))
+        for _ in range(2):
+            client.sendall(framed(query("huge.large.test.", "TXT")))
+            assert dns.message.from_wire(read_framed(client)).answer
+        assert server.read(lambda: (server.server.counters.tcp_opened, server.server.counters.tcp[0])) == (1, 2)
+
+
 def test_half_closed_client_that_never_reads_is_dropped() -> None:
     with run_in_thread(config(limits=Limits(tcp_idle_s=0.3))) as server, server.target.connect() as client:
         client.sendall(framed(query("huge.large.test.", "TXT")) * 3000)

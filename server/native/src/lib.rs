@@ -18,6 +18,8 @@ mod _native {
     #[pymodule_export]
     use crate::ffi::serve::{Limiter, Tables, Worker};
     #[pymodule_export]
+    use crate::ffi::tcp::Acceptor;
+    #[pymodule_export]
     use crate::ffi::transfer::MessageWriter;
 
     /// The type stubs at build time, which Python uses to detect an outdated build.

@@ -3,6 +3,7 @@
 
 pub mod bulk;
 pub mod serve;
+pub mod tcp;
 pub mod transfer;
 
 use std::any::Any;

@@ -79,25 +79,9 @@ impl Tables {
     }
 
     /// Returns the response, or `None` if Python must handle the query.
-    fn answer<'py>(
-        &self,
-        py: Python<'py>,
-        packet: &[u8],
-        client_ip: &str,
-        stream: bool,
-    ) -> PyResult<Option<Bound<'py, PyBytes>>> {
-        catch_panic(|| {
-            let now_s = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs() as u32);
-            let address = client_ip.split('%').next().and_then(|host| host.parse().ok());
-            let client = address.map(|address| Client { address, now_s });
-            let mut local = lock(&self.local);
-            let LocalMatcher { matcher, view, buffer } = &mut *local;
-            let Some(query) = buffer.get_mut(..packet.len()) else { return Ok(None) };
-            query.copy_from_slice(packet);
-            let response = matcher.answer(view.catalog(), &self.shared.policy, buffer, packet.len(), client, stream);
-            Ok(response.map(|response| PyBytes::new(py, &buffer[..response.length])))
-        })
-        .or(Ok(None)) // After a panic, fall back to the Python matcher.
+    fn answer(&self, packet: &[u8], client_ip: &str, stream: bool) -> PyResult<Option<Vec<u8>>> {
+        let address = || client_ip.split('%').next().and_then(|host| host.parse().ok());
+        catch_panic(|| Ok(self.respond(packet, address(), stream)))
     }
 
     /// Publishes a zone version. Without content, the zone answers SERVFAIL.
@@ -151,6 +135,7 @@ impl Tables {
 
     /// Frees unused catalog versions and returns the number of old versions still in use.
     fn collect(&self, py: Python<'_>) -> PyResult<usize> {
+        lock(&self.local).view.catalog(); // Release the version that the last call from Python used.
         catch_panic(|| Ok(py.detach(|| self.shared.collect())))
     }
 
@@ -176,6 +161,16 @@ impl Tables {
 }
 
 impl Tables {
+    pub fn respond(&self, packet: &[u8], address: Option<IpAddr>, stream: bool) -> Option<Vec<u8>> {
+        let now_s = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs() as u32);
+        let client = address.map(|address| Client { address, now_s });
+        let LocalMatcher { matcher, view, buffer } = &mut *lock(&self.local);
+        buffer.get_mut(..packet.len())?.copy_from_slice(packet);
+        let answer = || Ok(matcher.answer(view.catalog(), &self.shared.policy, buffer, packet.len(), client, stream));
+        let response = catch_panic(answer).ok()??; // After a panic, fall back to Python.
+        Some(buffer[..response.length].into())
+    }
+
     fn publish(&self, py: Python<'_>, change: impl FnOnce(&mut Catalog)) -> PyResult<()> {
         catch_panic(|| {
             let mut next = (*self.shared.catalog()).clone();

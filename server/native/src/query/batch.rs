@@ -1,4 +1,4 @@
-//! Batched UDP I/O with recvmmsg(2) and sendmmsg(2). This is the only module with `unsafe` code.
+//! Batched UDP I/O with recvmmsg(2) and sendmmsg(2), and other system calls. Only this module has `unsafe` code.
 //!
 //! Safety rests on two invariants: the pointers in a `Batch` refer to its own boxed slices, which never move or grow,
 //! and every length that the kernel reports is bounds-checked.
@@ -94,6 +94,12 @@ impl Batch {
         let length = (self.received[index].msg_len as usize).min(self.capacity);
         let start = index * (self.capacity + PADDING);
         (&mut self.bytes[start..start + self.capacity], length)
+    }
+
+    /// Iterates over the received datagrams.
+    pub fn packets(&self) -> impl Iterator<Item = &[u8]> {
+        let buffers = self.bytes.chunks(self.capacity + PADDING).zip(&self.received[..self.used]);
+        buffers.map(|(buffer, header)| &buffer[..(header.msg_len as usize).min(self.capacity)])
     }
 
     /// Returns the sender's address, or `None` for an unknown address family.
@@ -211,19 +217,54 @@ pub fn wait(socket: RawFd, event: &EventFd, timeout_ms: i32) {
     unsafe { libc::poll(fds.as_mut_ptr(), fds.len() as libc::nfds_t, timeout_ms) };
 }
 
+/// Takes ownership of a system call's result, which must be negative or a descriptor without another owner.
+unsafe fn own(fd: RawFd) -> io::Result<OwnedFd> {
+    (fd >= 0).then(|| OwnedFd::from_raw_fd(fd)).ok_or_else(io::Error::last_os_error)
+}
+
+pub fn duplicate(fd: RawFd) -> io::Result<OwnedFd> {
+    // SAFETY: no pointers are passed, and the descriptor is new.
+    unsafe { own(libc::fcntl(fd, libc::F_DUPFD_CLOEXEC, 0)) }
+}
+
+/// A level-triggered epoll(7) instance that reports readable descriptors.
+pub struct Epoll(OwnedFd);
+
+impl Epoll {
+    pub fn new() -> io::Result<Self> {
+        // SAFETY: no pointers are passed, and the descriptor is new.
+        unsafe { own(libc::epoll_create1(libc::EPOLL_CLOEXEC)).map(Epoll) }
+    }
+
+    pub fn fd(&self) -> RawFd {
+        self.0.as_raw_fd()
+    }
+
+    /// Starts or stops watching a descriptor.
+    pub fn watch(&self, fd: RawFd, enable: bool) -> io::Result<()> {
+        let operation = if enable { libc::EPOLL_CTL_ADD } else { libc::EPOLL_CTL_DEL };
+        let mut event = libc::epoll_event { events: libc::EPOLLIN as u32, u64: fd as u64 };
+        // SAFETY: the event outlives the call.
+        let status = unsafe { libc::epoll_ctl(self.fd(), operation, fd, &mut event) };
+        (status == 0).then_some(()).ok_or_else(io::Error::last_os_error)
+    }
+
+    /// Returns some readable descriptors without blocking.
+    pub fn ready(&self) -> impl Iterator<Item = RawFd> {
+        let mut events = [libc::epoll_event { events: 0, u64: 0 }; 2 * BATCH_SIZE];
+        // SAFETY: the length matches the array.
+        let count = unsafe { libc::epoll_wait(self.fd(), events.as_mut_ptr(), events.len() as libc::c_int, 0) };
+        events.into_iter().take(count.max(0) as usize).map(|event| event.u64 as RawFd)
+    }
+}
+
 /// An eventfd(2) for waking another thread.
 pub struct EventFd(OwnedFd);
 
 impl EventFd {
     pub fn new() -> io::Result<Self> {
-        // SAFETY: no pointers are passed, and the new descriptor has no other owner.
-        unsafe {
-            let fd = libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK);
-            if fd < 0 {
-                return Err(io::Error::last_os_error());
-            }
-            Ok(EventFd(OwnedFd::from_raw_fd(fd)))
-        }
+        // SAFETY: no pointers are passed, and the descriptor is new.
+        unsafe { own(libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK)).map(EventFd) }
     }
 
     pub fn fd(&self) -> RawFd {

@@ -43,13 +43,9 @@ impl<'a> Proofs<'a> {
 
     /// Adds the record that matches the name or, unless `exact`, covers it.
     fn add(&mut self, name: &[u8], exact: bool) -> Option<()> {
-        let zone = self.zone;
-        let chain = zone.chains.get(&zone.parameters)?;
-        let hashed = (self.rdtype == NSEC3).then(|| zone.hashed_owner(name));
-        let name = hashed.as_deref().unwrap_or(name);
-        let owner = chain.predecessor(&zone.apex, name).filter(|owner| !exact || *owner == name)?;
+        let (owner, _) = self.zone.proof_owner(name).filter(|(_, is_match)| *is_match || !exact)?;
         if self.nodes.iter().all(|node| node.name != owner) {
-            self.nodes.push(zone.nodes.get(owner)?);
+            self.nodes.push(self.zone.nodes.get(owner)?);
         }
         Some(())
     }

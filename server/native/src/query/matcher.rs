@@ -4,11 +4,12 @@
 //! everything except ordinary class IN queries.
 #![forbid(unsafe_code)]
 
-use crate::name::leading_name;
+use crate::name::{hash, leading_name, lowercase};
 use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
 use crate::query::lookup::{Lookup, TRUNCATED};
 use crate::query::writer::Writer;
 use crate::record::{A, AAAA, OPT, SOA};
+use crate::table::nodes;
 use crate::table::{Catalog, QueryCounters, ThreadCounters};
 
 const HEADER_LEN: usize = 12;
@@ -150,6 +151,16 @@ impl Matcher {
             query_cookie: [0; COOKIE_LEN],
             cookie: [0; COOKIE_LEN],
         }
+    }
+
+    /// Loads the nodes that a batch of queries will need into the CPU cache.
+    pub fn prefetch<'a>(catalog: &Catalog, packets: impl Iterator<Item = &'a [u8]>) {
+        let mut lookups = Vec::with_capacity(packets.size_hint().0);
+        lookups.extend(packets.filter_map(|packet| {
+            let name = lowercase(leading_name(packet.get(HEADER_LEN..)?)?);
+            Some((&catalog.find(&name, A)?.content.as_ref()?.nodes, hash(&name)))
+        }));
+        nodes::prefetch(&lookups);
     }
 
     /// Overwrites the query in `buffer[..length]` with its response. The buffer must fit any response.

@@ -1,5 +1,6 @@
-//! Query handling: UDP I/O, answer lookup, cookies and response rate limiting.
+//! Query handling: socket I/O, answer lookup, cookies and response rate limiting.
 
+pub mod acceptor;
 pub mod batch;
 pub mod cookie;
 mod denial;

@@ -22,6 +22,8 @@ const MAX_BYTES: usize = 4 << 20;
 const EVENT_COST: Duration = Duration::from_micros(60);
 const MAX_BUDGET: Duration = EVENT_COST.saturating_mul(MAX_EVENTS as u32);
 const BUSY_TIME_DIVISOR: u32 = 50;
+/// While the worker is mostly idle, only the speed of Python should limit events.
+const SPARE_TIME_FACTOR: u32 = 9;
 
 /// Returns the queue for a slow-path packet, so that a flood of one kind does not displace the others.
 pub fn miss_queue(packet: &[u8]) -> usize {
@@ -69,7 +71,7 @@ impl Queues {
 
     /// Refills the budgets.
     pub fn credit(&self, idle: Duration, busy: Duration) {
-        let earned = idle + busy / BUSY_TIME_DIVISOR;
+        let earned = idle + busy / BUSY_TIME_DIVISOR + idle.saturating_sub(busy) * SPARE_TIME_FACTOR;
         lock(&self.queues).iter_mut().for_each(|queue| queue.spent = queue.spent.saturating_sub(earned));
     }
 
@@ -130,7 +132,7 @@ mod tests {
         };
         assert_eq!(flood(Duration::ZERO, Duration::ZERO), MAX_EVENTS);
         assert_eq!(flood(Duration::ZERO, EVENT_COST * 500), 10);
-        assert_eq!(flood(EVENT_COST * 500, Duration::ZERO), 500);
+        assert_eq!(flood(EVENT_COST * 50, Duration::ZERO), 500);
         assert_eq!(queues.take_dropped().0, 6000 - 1534);
     }
 }

@@ -180,6 +180,9 @@ impl WorkerLoop<'_> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let (now_s, time_ns) = (now.as_secs() as u32, now.as_nanos() as u64);
         let (counts, policy, catalog) = (&self.state.counts, &self.shared.policy, self.view.catalog());
+        if received >= BUSY_BATCH_LEN {
+            Matcher::prefetch(catalog, batch.packets());
+        }
         let mut by_rcode = [0u64; 16];
         for index in 0..received {
             let Some(peer) = batch.peer(index) else { continue };

@@ -10,11 +10,11 @@ const MAX_CHUNK_LEN: usize = 256;
 fn sort_key(apex: &[u8], name: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(2 * name.len());
     for suffix in descend(apex, name) {
-        for &byte in &suffix[1..=suffix[0].into()] {
-            if byte <= 1 {
-                key.push(1);
+        for run in suffix[1..=suffix[0].into()].split_inclusive(|byte| *byte <= 1) {
+            key.extend_from_slice(run);
+            if run[run.len() - 1] <= 1 {
+                key.insert(key.len() - 1, 1);
             }
-            key.push(byte);
         }
         key.push(0);
     }
@@ -38,6 +38,8 @@ struct Link {
 #[derive(Clone, Default)]
 pub struct Chain {
     chunks: Vec<Arc<Vec<Link>>>,
+    /// The first link of each chunk.
+    firsts: Vec<Link>,
     pub len: usize,
 }
 
@@ -46,7 +48,7 @@ impl Chain {
     fn position(&self, key: &[u8]) -> (usize, usize) {
         let prefix = prefix(key);
         let precedes = |link: &Link| (link.prefix, &link.bytes[..link.key_len]) <= (prefix, key);
-        let chunk = self.chunks.partition_point(|links| precedes(&links[0])).saturating_sub(1);
+        let chunk = self.firsts.partition_point(precedes).saturating_sub(1);
         (chunk, self.chunks.get(chunk).map_or(0, |links| links.partition_point(precedes)))
     }
 
@@ -64,13 +66,18 @@ impl Chain {
         let mut key = sort_key(apex, owner);
         let ((chunk, count), prefix, key_len) = (self.position(&key), prefix(&key), key.len());
         key.extend_from_slice(owner);
+        let link = Link { prefix, key_len, bytes: key.into() };
+        if count == 0 {
+            self.firsts.splice(..self.firsts.len().min(1), [link.clone()]);
+        }
         if self.chunks.is_empty() {
             self.chunks.push(Arc::default());
         }
         let links = Arc::make_mut(&mut self.chunks[chunk]);
-        links.insert(count, Link { prefix, key_len, bytes: key.into() });
+        links.insert(count, link);
         if links.len() == MAX_CHUNK_LEN {
             let upper = links.split_off(MAX_CHUNK_LEN / 2);
+            self.firsts.insert(chunk + 1, upper[0].clone());
             self.chunks.insert(chunk + 1, upper.into());
         }
         self.len += 1;
@@ -80,6 +87,7 @@ impl Chain {
     pub fn remove(&mut self, apex: &[u8], owner: &[u8]) {
         let (chunk, count) = self.position(&sort_key(apex, owner));
         Arc::make_mut(&mut self.chunks[chunk]).remove(count - 1);
+        self.firsts.splice(chunk..=chunk, self.chunks[chunk].first().cloned());
         if self.chunks[chunk].is_empty() {
             self.chunks.remove(chunk);
         }

@@ -6,6 +6,7 @@
 //! rrset   = type:u16 ttl:u32 length:u32 (rdlength:u16 rdata)*
 //! ```
 
+use std::hint::black_box;
 use std::iter;
 use std::sync::Arc;
 
@@ -141,14 +142,27 @@ impl<'a> Node<'a> {
     }
 }
 
-/// Iterates over the hashes and encoded nodes of a segment.
-fn entries(segment: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
+/// Iterates over the hashes and encoded nodes of a segment, starting at `min_hash`.
+fn entries(segment: &[u8], min_hash: u32) -> impl Iterator<Item = (u32, &[u8])> {
     let (count, rest) = segment.split_first_chunk().unwrap_or((&[0; 4], &[]));
     let (directory, nodes) = rest.split_at(8 * u32::from_be_bytes(*count) as usize);
-    directory.chunks_exact(8).scan(0, move |start, entry| {
+    let skipped = 8 * directory.chunks_exact(8).take_while(|entry| u32_at(entry, 0) < min_hash).count();
+    let start = skipped.checked_sub(4).map_or(0, |pos| u32_at(directory, pos) as usize);
+    directory[skipped..].chunks_exact(8).scan(start, move |start, entry| {
         let end = u32_at(entry, 4) as usize;
         Some((u32_at(entry, 0), &nodes[std::mem::replace(start, end)..end]))
     })
+}
+
+/// Reads the directories and then the nodes for several hashes. The tight loops let their cache misses overlap.
+pub fn prefetch(lookups: &[(&Nodes, u32)]) {
+    let touch = |bytes: &[u8]| black_box([0, 63.min(bytes.len().wrapping_sub(1))].map(|pos| bytes.get(pos).copied()));
+    for &(nodes, hash) in lookups {
+        touch(nodes.segments.get(hash));
+    }
+    for &(nodes, hash) in lookups {
+        touch(entries(nodes.segments.get(hash), hash).next().unwrap_or_default().1);
+    }
 }
 
 /// A reusable buffer that fills the segments of a table with nodes in ascending hash order.
@@ -198,7 +212,7 @@ impl Nodes {
     /// Looks up a lowercase name.
     pub fn get(&self, name: &[u8]) -> Option<Node<'_>> {
         let hash = hash(name);
-        let candidates = entries(self.segments.get(hash)).filter(|entry| entry.0 == hash);
+        let candidates = entries(self.segments.get(hash), hash).take_while(|entry| entry.0 == hash);
         candidates.map(|entry| Node::decode(entry.1)).find(|node| node.name == name)
     }
 
@@ -207,7 +221,7 @@ impl Nodes {
         let hash = hash(node.name);
         let segment = Arc::clone(self.segments.get(hash));
         let mut nodes = Vec::with_capacity(2 * MAX_SEGMENT_NODES);
-        nodes.extend(entries(&segment).map(|(hash, bytes)| (hash, Node::decode(bytes))));
+        nodes.extend(entries(&segment, 0).map(|(hash, bytes)| (hash, Node::decode(bytes))));
         self.len -= nodes.len();
         nodes.retain(|other| other.0 != hash || other.1.name != node.name);
         if node.children > 0 || !node.data.is_empty() {
@@ -218,7 +232,7 @@ impl Nodes {
         writer.flush(self);
         if self.len > self.segments.len * MAX_SEGMENT_NODES {
             for page in std::mem::replace(self, Nodes::with_capacity(self.len)).segments.pages {
-                let nodes = page.iter().flat_map(|segment| entries(segment));
+                let nodes = page.iter().flat_map(|segment| entries(segment, 0));
                 nodes.for_each(|(hash, bytes)| writer.push(self, hash, Node::decode(bytes)));
             }
             writer.flush(self);
@@ -232,7 +246,7 @@ impl Nodes {
                 .pages
                 .get(page)?
                 .iter()
-                .flat_map(|segment| entries(segment))
+                .flat_map(|segment| entries(segment, 0))
                 .map(|entry| Node::decode(entry.1)),
         )
     }

@@ -22,8 +22,10 @@ pub struct Zone {
     pub is_signed: bool,
     /// The key of the chain that proves denials.
     pub parameters: Vec<u8>,
-    /// The NSEC3 owners for the apex and its wildcard, which most denials need.
-    common_hashes: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The results of `proof_owner` for the apex and its wildcard, which most denials need.
+    common_proofs: Vec<(Vec<u8>, Vec<u8>, bool)>,
+    /// A copy of the RRsets at the apex, which every query reads.
+    apex_data: Box<[u8]>,
 }
 
 impl Zone {
@@ -35,7 +37,8 @@ impl Zone {
             chains: BTreeMap::new(),
             is_signed: false,
             parameters: Vec::new(),
-            common_hashes: Vec::new(),
+            common_proofs: Vec::new(),
+            apex_data: Box::default(),
         }
     }
 
@@ -44,14 +47,22 @@ impl Zone {
     }
 
     pub fn apex_node(&self) -> Node<'_> {
-        self.nodes.get(&self.apex).unwrap_or(Node { name: &self.apex, ..Node::default() })
+        Node { name: &self.apex, children: 0, data: &self.apex_data }
+    }
+
+    /// Returns the owner of the NSEC or NSEC3 record that matches or covers `name`, and whether it matches.
+    pub fn proof_owner(&self, name: &[u8]) -> Option<(&[u8], bool)> {
+        if let Some((_, owner, is_match)) = self.common_proofs.iter().find(|common| common.0 == name) {
+            return Some((owner, *is_match));
+        }
+        let chain = self.chains.get(&self.parameters)?;
+        let hashed = (!self.parameters.is_empty()).then(|| self.hashed_owner(name));
+        let name = hashed.as_deref().unwrap_or(name);
+        chain.predecessor(&self.apex, name).map(|owner| (owner, owner == name))
     }
 
     /// Returns the owner that the NSEC3 record for `name` would have (RFC 5155 section 5).
-    pub fn hashed_owner(&self, name: &[u8]) -> Vec<u8> {
-        if let Some((_, owner)) = self.common_hashes.iter().find(|(common, _)| common == name) {
-            return owner.clone();
-        }
+    fn hashed_owner(&self, name: &[u8]) -> Vec<u8> {
         let salted = |data: &[u8]| Sha1::new().chain_update(data).chain_update(&self.parameters[4..]).finalize();
         let digest = (0..u16_at(&self.parameters, 1)).fold(salted(name), |digest, _| salted(&digest));
         let mut label = [HASH_LABEL_LEN; HASH_LABEL_LEN as usize + 1];
@@ -134,15 +145,16 @@ impl Editor {
         }
         let mut zone = self.zone;
         zone.chains.retain(|_, chain| chain.len > 0);
+        zone.apex_data = zone.nodes.get(&zone.apex).unwrap_or_default().data.into();
         zone.is_signed = zone.apex_node().has(RRSIG);
         let published = zone.apex_node().get(NSEC3PARAM).into_iter().flat_map(|rrset| rrset.rdatas());
         let usable = published.filter(|rdata| rdata.starts_with(&[1, 0])).filter_map(hash_parameters);
         let longest = usable.min_by_key(|key| std::cmp::Reverse(zone.chains.get(key).map_or(0, |chain| chain.len)));
         zone.parameters = longest.unwrap_or_default();
-        zone.common_hashes.clear();
-        if !zone.parameters.is_empty() {
-            let names = [zone.apex.to_vec(), wildcard(&zone.apex)];
-            zone.common_hashes = names.map(|name| (name.clone(), zone.hashed_owner(&name))).into();
+        zone.common_proofs.clear();
+        for name in [zone.apex.to_vec(), wildcard(&zone.apex)] {
+            let proof = zone.proof_owner(&name).map(|(owner, is_match)| (name, owner.into(), is_match));
+            zone.common_proofs.extend(proof);
         }
         zone
     }
