@@ -73,7 +73,7 @@ async def _plan(
     settings: ApplyOptions,
     output: PlanFormat,
 ) -> int:
-    dry_run = DryRun(await _list_objects(client), settings, format_time(utc_now()))
+    dry_run = DryRun(await list_objects(client), settings, format_time(utc_now()))
     for ref, message in dry_run.unreadable:
         if ref is ZONE_UNITS:
             raise CommandError(f"{message}; cannot compute a plan without this ZoneUnit")
@@ -88,7 +88,7 @@ async def _plan(
     return report.exit_code
 
 
-async def _list_objects(client: Client) -> Objects:
+async def list_objects(client: Client) -> Objects:
     """List every kind that affects zone composition, in all namespaces."""
 
     async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:

@@ -1,0 +1,284 @@
+"""Building, previewing, applying and awaiting record changes. Nothing here prints."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import dataclass, replace
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+
+from cli.api.conditions import ConditionGoal, DeletionGoal, WaitState, find_condition, is_current, pending_reasons
+from cli.api.connection import CommandError
+from cli.record.store import Record, summarize_status
+from cli.record.values import InputError, parse_value
+from cli.zone.builder import ImportTarget, build_record_set
+from cli.zone.manifests import Manifest
+from controllers.api.condition import Reason
+from controllers.api.group import RECORD_SETS
+from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.record_set import parse_record_set
+from kube.client import Client
+from kube.errors import Conflict, Forbidden, KubeError, NotFound
+from kube.objects import ObjectKey, ResourceRef
+from kube.timestamp import format_time, utc_now
+from kube.watch import WatchScope, list_and_watch
+from zonemodel.name import OwnerName
+from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
+from zonemodel.records.rdata import canonical_rdata
+
+if TYPE_CHECKING:
+    from cli.plan.report import PlanReport
+
+DEFAULT_TTL_S: Final = 300
+REPLACEMENT_TIMEOUT_S: Final = 60
+_INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """The creation (no `old`), update or deletion (no `new`) of one RecordSet."""
+
+    old: Record | None
+    new: Record | None
+
+    @property
+    def record(self) -> Record:
+        return next(each for each in (self.new, self.old) if each)
+
+    def format_lines(self) -> list[str]:
+        """Return the removed and added records as a diff of zone file lines."""
+        old, new = (
+            [f"{each.fqdn} {each.ttl or '-'} {each.type} {value}" for value in each.values or [f"alias {each.alias}"]]
+            if each
+            else []
+            for each in (self.old, self.new)
+        )
+        return [f"- {each}" for each in old if each not in new] + [f"+ {each}" for each in new if each not in old]
+
+
+class ZoneEditor:
+    """A builder of changes to one zone. Its methods raise CommandError, and change nothing themselves.
+
+    New RecordSets go into `namespace`. `force` allows changes to records that a GitOps tool or update key manages.
+    """
+
+    def __init__(self, zone: Manifest, records: Sequence[Record], namespace: str, *, force: bool = False) -> None:
+        self._zone, self._namespace, self._force = zone, namespace, force
+        self._domain = zone["spec"]["domainName"]
+        self._keys = {each.key for each in records}
+        self._by_name: dict[str, list[Record]] = {}
+        for each in sorted(records, key=lambda each: _is_rejected(each.manifest)):
+            if each.status != "Deleting" and (each.key.namespace == namespace or not _is_rejected(each.manifest)):
+                self._by_name.setdefault(each.name, []).append(each)
+
+    def find(self, name: str, kind: RecordType) -> Record | None:
+        return next((each for each in self._by_name.get(name, ()) if each.type is kind), None)
+
+    def add(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
+        """Add values and keep the existing ones."""
+        old = self.find(name, kind)
+        changes = self.set(name, kind, [*values, *(old.values if old else ())], ttl)
+        if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
+            raise InputError("type", f"{replaced} exists and excludes this record; replace it with `record set`")
+        return changes
+
+    def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
+        """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
+        old, rdatas = self.find(name, kind), self._parse(kind, values)
+        if not rdatas:
+            raise InputError("values", f"the {kind} record needs a value")
+        if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
+            raise InputError("values", f"a name can have only one {kind}; replace it with `record set`")
+        others = [] if old else [each for each in self._by_name.get(name, ()) if "CNAME" in (kind, each.type)]
+        if name == "@":  # Providers either reject a CNAME here, or flatten it so that only addresses conflict.
+            others = [each for each in others if {kind, each.type} <= _INTERCHANGEABLE]
+        if blocker := next((each for each in others if not {kind, each.type} <= _INTERCHANGEABLE), None):
+            raise InputError("type", f"a CNAME cannot share its name with other records; delete {blocker} first")
+        spec = old.manifest["spec"] if old else {}
+        options = {key: value for key, value in spec.get("options", {}).items() if key != "alias"}
+        if ttl:
+            options.pop("ttl", None)  # Cloudflare's automatic TTL.
+        elif not old or old.alias:
+            ttl = next((each.ttl for each in (old, *others) if each and each.ttl), DEFAULT_TTL_S)
+        try:
+            same = old and set(old.rdatas) == set(rdatas.values())
+            body = {key: spec.get(key) for key in BODY_FIELDS} if same else decode_rrset(kind, rdatas.values())
+        except ValueError as error:
+            raise InputError("values", f"invalid {kind} value: {error}") from error
+        change = self.put(name, kind, {"ttl": ttl or spec.get("ttl"), **body, "options": options or None})
+        return [change, *(self._change(each, None) for each in others)]
+
+    def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
+        """Delete some values, or the whole record set."""
+        if (old := self.find(name, kind)) is None:
+            raise InputError("name", f"{self._domain} has no {kind} record at {name}; see `dns-api record list`")
+        present = {canonical_rdata(kind.code, wire): text for wire, text in zip(old.rdatas, old.values, strict=True)}
+        removed = self._parse(kind, values)
+        if not removed.keys() <= present.keys():
+            raise InputError("values", f"{old} has no such value; its values are {', '.join(old.values)}")
+        kept = [text for wire, text in present.items() if values and wire not in removed]
+        return self.set(name, kind, kept) if kept else [self._change(old, None)]
+
+    def put(self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any]) -> Change:
+        """Replace the TTL and body with the spec `fields`, ignoring other types. A value of None removes a field."""
+        if old := self.find(name, kind):
+            spec = {**old.manifest["spec"], **dict.fromkeys(("ttl", *BODY_FIELDS)), **fields}
+            manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
+            return self._change(old, replace(old, manifest=manifest))
+        zone, spec = ObjectKey.parse(self._zone), self._zone["spec"]
+        refs = NamespacedRef(**spec["zoneClassRef"]), ProviderRef(**spec["provider"])
+        manifest = build_record_set(name, kind, fields, ImportTarget(zone.name, self._namespace, *refs))
+        if zone.namespace != self._namespace:
+            manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
+        usual, numbers = manifest["metadata"]["name"], count(2)
+        while ObjectKey.parse(manifest) in self._keys:  # Its predecessor may still be terminating.
+            manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
+        return Change(None, Record(manifest, self._domain))
+
+    def _change(self, old: Record, new: Record | None) -> Change:
+        if old.owner:
+            old.owner.require_editable(str(old), self._force)
+        return Change(old, new)
+
+    def _parse(self, kind: RecordType, values: Sequence[str]) -> dict[bytes, bytes]:
+        wires = [parse_value(kind, each, self._domain) for each in values]
+        return {canonical_rdata(kind.code, wire): wire for wire in wires}
+
+
+def _is_rejected(obj: Mapping[str, Any]) -> bool:
+    accepted = find_condition(obj, "Accepted")
+    return accepted is not None and accepted["status"] == "False" and is_current(obj, accepted)
+
+
+async def _write(client: Client, change: Change, manager: str | None = None, *, dry_run: bool = False) -> Change:
+    """Write one change, provided that only the status has changed since `change.old` was read."""
+    record, key = change.record, change.record.key._asdict()
+    manifest = record.manifest
+    while True:
+        try:
+            if change.new is None:
+                version = manifest["metadata"]["resourceVersion"]
+                with suppress(NotFound):
+                    await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
+                return change
+            write = client.update if change.old else client.create
+            stored = await write(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+            return replace(change, new=replace(record, manifest=stored))
+        except Conflict:
+            read, live = manifest["metadata"], (await client.get(RECORD_SETS, **key))["metadata"]
+            if read == live or any(read.get(each) != live.get(each) for each in ("uid", "generation", "labels")):
+                raise
+            manifest = {**manifest, "metadata": live}
+
+
+async def plan_changes(client: Client, changes: Sequence[Change]) -> PlanReport | None:
+    """Validate changes on the API server, which raises KubeError, and predict their effect as `dns-api plan` does.
+
+    Returns None if the user cannot read the objects that the prediction needs.
+    """
+    # These are slow to import, and most commands do not plan.
+    from cli.objects.apply import ApplyOptions
+    from cli.plan.command import list_objects
+    from cli.plan.dry_run import DryRun
+    from cli.plan.report import PlanReport
+    from controllers.core.zoneunit.dry_run import make_plan
+
+    checked, now = [await _write(client, each, dry_run=True) for each in changes], format_time(utc_now())
+    try:
+        before = DryRun(await list_objects(client), ApplyOptions(""), now).before
+    except Forbidden:
+        return None
+    claims = dict(before.record_sets)
+    for each in checked:
+        metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})
+        claims[each.record.key] = parse_record_set({**each.record.manifest, "metadata": metadata})
+    named = [each.new.key for each in checked if each.new]
+    return PlanReport(make_plan(before, replace(before, record_sets=claims), named), (), (), ())
+
+
+async def apply_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> list[Change]:
+    """Write changes and return them as stored. Raises Conflict or AlreadyExists after a concurrent edit.
+
+    Deletions come last, so that providers swap a record and its replacement atomically.
+    """
+    for each in changes if len(changes) > 1 else ():
+        await _write(client, each, manager, dry_run=True)
+    written = [await _write(client, each, manager) for each in changes if each.new]
+    vacated = {each.record.fqdn for each in changes if not each.new}
+    successors = [each.record for each in written if not each.old and each.record.fqdn in vacated]
+    try:
+        manifests = [each.manifest for each in successors]
+        if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
+            raise CommandError(f"the existing records are kept because of {unmet[0]}")
+        for each in (each for each in changes if not each.new):
+            written.append(await _write(client, each))
+            successors = [other for other in successors if other.fqdn != each.record.fqdn]
+    except (CommandError, KubeError):
+        for record in successors:
+            await _write(client, Change(record, None))
+        raise
+    return written
+
+
+async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:
+    """Delete and return the RecordSets that `changes` created in vain, so that they cannot take effect later."""
+    created = [each.record for each in changes if not each.old]
+    rejected = [each for each in created if _is_rejected(await client.get(RECORD_SETS, **each.key._asdict()))]
+    return [(await _write(client, Change(each, None))).record for each in rejected]
+
+
+def _can_take_over(obj: Manifest | None) -> WaitState:
+    ready = ConditionGoal("Accepted").evaluate(obj).reached
+    return WaitState(True) if ready or (obj and summarize_status(obj) == Reason.RECORD_SET_CONFLICT) else is_served(obj)
+
+
+def is_served(obj: Manifest | None) -> WaitState:
+    """Check that a Zone or RecordSet is programmed. A rejection ends the wait."""
+    if obj is None:
+        return WaitState(False, "it was deleted", terminal=True)
+    status = summarize_status(obj)
+    return WaitState(status == "Programmed", next(iter(pending_reasons(obj)), status), _is_rejected(obj))
+
+
+async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s: float) -> list[str]:
+    """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
+    deleted = [each.record.manifest for each in changes if not each.new]
+    vacated = {each["spec"]["name"] for each in deleted}
+
+    def check(obj: Manifest | None) -> WaitState:  # A replacement is in conflict until its predecessor is deleted.
+        return replace(is_served(obj), terminal=False) if obj and obj["spec"]["name"] in vacated else is_served(obj)
+
+    unserved, remaining = await asyncio.gather(
+        wait_for(client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s),
+        wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s),
+    )
+    return unserved + remaining
+
+
+async def wait_for(
+    client: Client,
+    ref: ResourceRef,
+    objects: Sequence[Manifest],
+    check: Callable[[Manifest | None], WaitState],
+    timeout_s: float,
+) -> list[str]:
+    """Wait for stored objects to pass `check`, and return a message for each one that does not."""
+    uids = {ObjectKey.parse(each): each["metadata"]["uid"] for each in objects}
+    states = dict.fromkeys(uids, WaitState(False, "not seen yet"))
+
+    async def watch(namespace: str) -> None:
+        keys, live = [key for key in uids if key.namespace == namespace], dict[ObjectKey, Manifest | None]()
+        scope = WatchScope(ref, namespace, keys[0].name if len(keys) == 1 else "")
+        async with aclosing(list_and_watch(client, scope)) as batches:
+            async for batch in batches:
+                live |= {key: obj if obj and obj["metadata"]["uid"] == uids.get(key) else None for key, obj in batch}
+                states.update({key: check(live.get(key)) for key in keys})
+                if not (keys := [key for key in keys if not (states[key].reached or states[key].terminal)]):
+                    return
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            await asyncio.gather(*map(watch, {key.namespace for key in uids}))
+    return [f"{ref.kind} {key}: {state.message}" for key, state in states.items() if not state.reached]

@@ -1,0 +1,215 @@
+"""Lookup of Zones and their records, with owner and status. Nothing here prints."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final
+
+from cli.api.conditions import find_condition, is_current
+from cli.api.connection import CommandError
+from cli.record.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
+from cli.zone.manifests import Manifest, zone_ref_key
+from controllers.api.endpoint import (
+    ENDPOINT_GROUP,
+    ENDPOINT_MANAGER,
+    ENDPOINT_RECORD_SETS,
+    MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+)
+from controllers.api.group import GROUP, RECORD_SETS, ZONES
+from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from kube.client import Client
+from kube.errors import Forbidden, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
+from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
+from zonemodel.records import RecordBodies, RecordType, encode_bodies
+from zonemodel.records.rdata import format_rdata
+
+_TOOLS: Final = {
+    "argocd.argoproj.io/tracking-id": "Argo CD",
+    "argocd.argoproj.io/instance": "Argo CD",
+    "argocd-controller": "Argo CD",
+    "kustomize.toolkit.fluxcd.io/name": "Flux",
+    "helm.toolkit.fluxcd.io/name": "Flux",
+    "kustomize-controller": "Flux",
+    "meta.helm.sh/release-name": "Helm",
+    "dns-api-up": "dns-api up -f",
+}
+"""The labels, annotations and field managers of tools that reapply their manifests."""
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """What manages an object. A source reverts edits immediately, so they cannot be forced."""
+
+    name: str
+    hint: str
+    is_source: bool = False
+
+    def require_editable(self, subject: str, force: bool) -> None:
+        if self.is_source or not force:
+            override = "" if self.is_source else ", or override it with --force"
+            raise CommandError(f"{subject} is managed by {self.name}; {self.hint}{override}")
+
+
+def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None = None) -> Owner | None:
+    """Return None for an object that is edited by hand. `sources` names the source of each EndpointRecordSet."""
+    metadata = obj["metadata"]
+    labels, annotations = metadata.get("labels") or {}, metadata.get("annotations") or {}
+    if labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER:
+        key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
+        return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
+    if f"{GROUP}/dnssec" in labels:
+        return Owner("DNSSEC signing", "change the child zone instead", True)
+    for each in metadata.get("ownerReferences") or ():
+        if each.get("controller"):
+            return Owner(f"{each['kind']} {metadata['namespace']}/{each['name']}", "change that object instead", True)
+    if DYNAMIC_LABEL in labels:
+        return Owner(f"UpdateKey {annotations.get(KEY_ANNOTATION, '')}".strip(), "send a dynamic update instead")
+    marks = {*labels, *annotations, *(each.get("manager") for each in metadata.get("managedFields") or ())}
+    tool = next((name for mark, name in _TOOLS.items() if mark in marks), labels.get(MANAGED_BY_LABEL))
+    return Owner(tool, "change its manifest instead") if tool else None
+
+
+def summarize_status(obj: Mapping[str, Any]) -> str:
+    """Return Programmed, Pending, Deleting, or the reason why a Zone or RecordSet is not programmed."""
+    if obj["metadata"].get("deletionTimestamp"):
+        return "Deleting"
+    for name in ("Accepted", "Programmed"):
+        condition = find_condition(obj, name)
+        if condition is None or not is_current(obj, condition):
+            return "Pending"
+        if condition["status"] != "True":
+            return str(condition.get("reason", "Pending"))
+    return "Programmed"
+
+
+@dataclass(frozen=True)
+class Record:
+    """A RecordSet in the zone `domain`."""
+
+    manifest: Manifest
+    domain: Fqdn
+    owner: Owner | None = None
+
+    def __str__(self) -> str:
+        return f"{self.fqdn} {self.type}"
+
+    @property
+    def key(self) -> ObjectKey:
+        return ObjectKey.parse(self.manifest)
+
+    @property
+    def name(self) -> OwnerName:
+        return OwnerName(self.manifest["spec"]["name"])
+
+    @property
+    def fqdn(self) -> Fqdn:
+        return owner_fqdn(self.name, self.domain)
+
+    @property
+    def type(self) -> RecordType:
+        return RecordType(self.manifest["spec"]["type"])
+
+    @property
+    def ttl(self) -> int | None:
+        return int(self.manifest["spec"].get("ttl", 0)) or None
+
+    @property
+    def status(self) -> str:
+        return summarize_status(self.manifest)
+
+    @property
+    def alias(self) -> str:
+        return str(self.manifest["spec"].get("options", {}).get("alias", {}).get("dnsName", ""))
+
+    @cached_property
+    def rdatas(self) -> tuple[bytes, ...]:
+        """The records in wire format. Empty for an alias or an invalid body."""
+        with suppress(ValueError):
+            return encode_bodies(RecordBodies.model_validate(self.manifest["spec"]), self.type)
+        return ()
+
+    @cached_property
+    def values(self) -> tuple[str, ...]:
+        """The records in presentation format, which `parse_value` accepts."""
+        return tuple(format_rdata(self.type.code, each) for each in self.rdatas)
+
+
+async def list_visible(client: Client, ref: ResourceRef, *namespaces: str) -> list[Manifest]:
+    """List objects in all namespaces or, without that permission, in those of `namespaces` that the user can read."""
+    try:
+        return list((await client.list(ref)).items)
+    except Forbidden:
+        lists = []
+        for namespace in dict.fromkeys(namespaces):
+            with suppress(Forbidden):
+                lists.append(await client.list(ref, namespace=namespace))
+        if not lists:
+            raise
+        return [item for each in lists for item in each.items]
+
+
+async def list_records(client: Client, zones: Sequence[Manifest], namespace: str) -> list[Record]:
+    """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
+    domains = {ObjectKey.parse(zone): zone["spec"]["domainName"] for zone in zones}
+    listed = await list_visible(client, RECORD_SETS, namespace, *(key.namespace for key in domains))
+    members = [each for each in listed if zone_ref_key(each) in domains]
+    sources = {}
+    if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):
+        with suppress(Forbidden, ResourceNotServed):
+            for each in await list_visible(client, ENDPOINT_RECORD_SETS, namespace):
+                kind = each["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
+                if source := each["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}"):
+                    sources[ObjectKey.parse(each)] = f"{kind.capitalize()} {source}"
+    records = [Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources)) for each in members]
+    return sorted(records, key=lambda each: (each.fqdn.split(".")[::-1], each.type))
+
+
+async def get_zone(client: Client, text: str, namespace: str) -> Manifest:
+    """Find a Zone by name, NAMESPACE/NAME, domain or network, preferring `namespace`. Raises InputError."""
+    scope, slash, name = text.partition("/")
+    qualified = bool(slash) and not (scope.isdigit() or name.isdigit())  # Networks and RFC 2317 names have a slash too.
+    zones = await list_visible(client, ZONES, scope if qualified else namespace)
+    if qualified:
+        zones, text = [each for each in zones if each["metadata"]["namespace"] == scope], name
+    matches = [each for each in zones if ObjectKey.parse(each) == (scope if qualified else namespace, text)] or [
+        each for each in zones if each["metadata"]["name"] == text or each["spec"]["domainName"] == parse_domain(text)
+    ]
+    if not matches:
+        raise InputError("zone", f"no Zone matches {text}; see `dns-api zone list`")
+    return _choose(matches, namespace)
+
+
+async def infer_zone(client: Client, text: str, namespace: str) -> Manifest:
+    """Find the Zone with the longest domain that contains a name or address. Raises InputError."""
+    name, zones = parse_name(text), await list_visible(client, ZONES, namespace)
+    domains = [domain for each in zones if is_at_or_below(name, domain := each["spec"]["domainName"])]
+    if not domains:
+        argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
+        hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
+        raise InputError("name", f"no Zone contains {name}; {hint}")
+    return _choose([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
+
+
+def _choose(zones: list[Manifest], namespace: str) -> Manifest:
+    zones = [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
+    if len(zones) > 1:
+        names = ", ".join(str(ObjectKey.parse(each)) for each in zones)
+        raise InputError("zone", f"several Zones match; specify one of {names} as the zone")
+    return zones[0]
+
+
+def relative_name(text: str, zone: Manifest) -> OwnerName:
+    """Convert a full name, a relative name or an address to a RecordSet's `spec.name`. Raises InputError."""
+    name, domain = parse_name(text), zone["spec"]["domainName"]
+    owner = relative_to(Fqdn(name), domain)
+    if owner is None and (text.strip().endswith(".") or name.endswith(REVERSE_SUFFIXES)):
+        raise InputError("name", f"{name} is outside the zone {domain}; choose another name or zone")
+    if error := validate_owner_name(owner or name):
+        raise InputError("name", f"the name {text!r} {error}")
+    return owner or OwnerName(name)

@@ -1,0 +1,110 @@
+"""Parsing of names, TTLs and record data as people type them."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
+from typing import Final
+
+import dns.exception
+import dns.name
+import dns.ttl
+import idna
+
+from cli.api.connection import CommandError
+from zonemodel.name import APEX, validate_domain_name
+from zonemodel.records import MAX_TTL_S, RecordType
+from zonemodel.records.rdata import parse_rdata
+from zonemodel.records.txt import encode_text
+
+REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
+_TARGET: Final = "host.example.com"
+_EXAMPLES: Final = {
+    "A": "192.0.2.5",
+    "AAAA": "2001:db8::5",
+    "CAA": "0 issue letsencrypt.org",
+    "SRV": f"0 5 443 {_TARGET}",
+    **dict.fromkeys(("CNAME", "DNAME", "NS", "PTR"), _TARGET),
+    **dict.fromkeys(("MX", "HTTPS", "SVCB"), f"10 {_TARGET}"),
+}
+"""Examples for error messages. They also give the position of the target name."""
+
+
+class InputError(CommandError):
+    """Invalid input. `field` is zone, name, type, ttl or values."""
+
+    def __init__(self, field: str, message: str) -> None:
+        super().__init__(message)
+        self.field = field
+
+
+def parse_name(text: str) -> str:
+    """Return a name in lowercase ASCII without a trailing dot. An IP address becomes its reverse name."""
+    with suppress(ValueError):
+        return ip_address(text.strip()).reverse_pointer
+    try:
+        labels = idna.uts46_remap(text.strip(), std3_rules=False).removesuffix(".").split(".")
+        return ".".join(each if each.isascii() else idna.alabel(each).decode() for each in labels)
+    except ValueError as error:
+        raise InputError("name", f"{text!r} is not a valid internationalized name: {error}") from error
+
+
+def parse_domain(text: str) -> str:
+    """Return the domain of a zone. A network such as 192.0.2.0/24 becomes its reverse zone."""
+    try:
+        network = ip_network(text, strict=False)
+    except ValueError:
+        if error := validate_domain_name(domain := parse_name(text)):
+            raise InputError("zone", f"the domain {text!r} {error}") from None
+        return domain
+    bits = 8 if network.version == 4 else 4
+    host_labels, rest = divmod(network.max_prefixlen - network.prefixlen, bits)
+    if rest or "/" not in text:
+        raise InputError("zone", f"{text} needs a prefix length that is a multiple of {bits}; or give the .arpa name")
+    return network.network_address.reverse_pointer.split(".", host_labels)[-1]
+
+
+def parse_type(text: str) -> RecordType:
+    if (kind := RecordType.parse(text.strip().upper())) is None:
+        hint = "set it in the ZoneClass" if text.upper() == "SOA" else "use a type such as A, AAAA, CNAME, MX or TXT"
+        raise InputError("type", f"unsupported record type {text!r}; {hint}")
+    return kind
+
+
+def parse_ttl(text: str) -> int:
+    with suppress(dns.exception.DNSException, ValueError):
+        if 1 <= (ttl_s := dns.ttl.from_text(text.strip())) <= MAX_TTL_S:
+            return ttl_s
+    raise InputError("ttl", f"the TTL must be 1 to {MAX_TTL_S} seconds, such as 300, 5m, 1h or 1d, got {text!r}")
+
+
+def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
+    """Convert one record to wire format. TXT needs no quotes, and a target without any dot is relative to `domain`."""
+    example = _EXAMPLES.get(kind, "")
+    try:
+        if text.startswith("\\# "):
+            return parse_rdata(kind.code, text)
+        if kind in ("TXT", "SPF") and not text.startswith('"'):
+            return encode_text(text)
+        if kind in ("TXT", "SPF") and re.fullmatch(r'"[^"\\]*"', text):  # It may exceed one character-string.
+            return encode_text(text[1:-1])
+        position = example.count(" ")
+        fields = text.strip().split(maxsplit=position + 1) if example.endswith(_TARGET) else [text.strip()]
+        if example.endswith(_TARGET) and len(fields) > position:
+            fields[position] = _absolute_target(fields[position], domain)
+        return parse_rdata(kind.code, " ".join(fields), dns.name.root)
+    except (ValueError, InputError) as error:
+        hint = f"write it like {example!r}" if example else "use zone file syntax"
+        raise InputError("values", f"invalid {kind} value {text!r} ({str(error).rstrip('.')}); {hint}") from error
+
+
+def _absolute_target(text: str, domain: str) -> str:
+    name = parse_name(text)
+    if name.endswith(REVERSE_SUFFIXES) and "arpa" not in text.lower():
+        raise ValueError("the target must be a name, not an address")
+    if "." in text or "." in name:
+        return f"{name}."
+    if domain.endswith(REVERSE_SUFFIXES):
+        raise ValueError("the target must be a full name")
+    return f"{domain}." if name == APEX else f"{name}.{domain}."
