@@ -164,6 +164,18 @@ class HostnameSpec(Model):
     records: Annotated[
         tuple[EndpointRecords, ...], Field(description="Records of other types.", json_schema_extra=_ATOMIC)
     ] = ()
+    standby: Annotated[
+        bool | None,
+        Field(description="Whether to omit these targets once another EndpointRecordSet in the namespace has some."),
+    ] = None
+    sources: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            description="Sources that generated the hostname, unless that is only the main one for the object's kind. "
+            "The hostname is kept while one of them is disabled.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
 
 
 class EndpointRecordSetSpec(Model):

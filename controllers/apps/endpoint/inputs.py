@@ -146,6 +146,8 @@ class EndpointInputs:
     def merged(self, hostname: str) -> HostnameSpec:
         """Combine what the members declare. Addresses take precedence over hostname targets, which cannot be merged."""
         specs = [each.spec.by_hostname[hostname] for each in self.members[hostname]]
+        if any(each.targets and not each.standby for each in specs):
+            specs = [each.model_copy(update={"targets": ()}) if each.standby else each for each in specs]
         if len(specs) == 1:
             return specs[0]
         groups = [each.targets for each in specs if each.targets]

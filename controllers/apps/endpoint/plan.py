@@ -217,8 +217,8 @@ def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> Hostnam
     others = [each.meta.name for each in inputs.members[plan.hostname] if each.key != inputs.key]
     if not others or inputs.endpoint is None:
         return plan
-    own = inputs.endpoint.spec.by_hostname[plan.hostname].targets
-    if set(own or ()).issubset(inputs.merged(plan.hostname).targets or ()):
+    own = inputs.endpoint.spec.by_hostname[plan.hostname]
+    if own.standby or set(own.targets or ()).issubset(inputs.merged(plan.hostname).targets or ()):
         return plan
     message = f"The targets cannot be merged with those of EndpointRecordSet {others[0]}. Remove the hostname from one."
     return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)

@@ -11,9 +11,8 @@ from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRe
 from controllers.apps.source.controller import MapFunc, Source, is_loading
 from controllers.apps.source.gateway_plan import (
     GATEWAYS,
-    GRPC_ROUTES,
     HTTP_ROUTES,
-    TLS_ROUTES,
+    ROUTE_SOURCES,
     Gateway,
     Route,
     RouteAcceptance,
@@ -31,7 +30,6 @@ from kube.objects import ObjectKey, ObjectMeta
 
 POLL_S: Final = 1.0
 GATEWAY_INDEX: Final = "gateway"
-ROUTES_BY_SOURCE: Final = {"gateway": HTTP_ROUTES, "grpcroute": GRPC_ROUTES, "tlsroute": TLS_ROUTES}
 
 
 class GatewayPlanner:
@@ -41,6 +39,7 @@ class GatewayPlanner:
         self._context = context.app
         self._endpoints = context.endpoints
         self._grace_s = context.acceptance_grace_s
+        self._disabled = set(ROUTE_SOURCES.values()) - context.enabled
         self._gateways = Informer(context.app.client, GATEWAYS, parse_gateway)
         self._routes = [
             Informer(
@@ -49,7 +48,7 @@ class GatewayPlanner:
                 partial(parse_route, ref=ref),
                 other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [],
             )
-            for name, ref in ROUTES_BY_SOURCE.items()
+            for ref, name in ROUTE_SOURCES.items()
             if name in context.enabled
         ]
         related: dict[Informer[Any], MapFunc] = {context.app.namespaces: self._map_namespace}
@@ -61,6 +60,7 @@ class GatewayPlanner:
     def plan(self, gateway: Gateway, published: Published) -> DesiredEndpoint:
         """Compute a Gateway's endpoint. A hostname that moves is kept until the other Gateway publishes it."""
         loading = any(map(is_loading, self._routes))
+        undecodable = any(each.get(key) is None for each in self._routes for key in each.undecodable)
         desired = plan_endpoint(
             gateway,
             [route for routes in self._routes for route in routes.by_index(GATEWAY_INDEX, gateway.meta.key)],
@@ -68,12 +68,11 @@ class GatewayPlanner:
             published,
             self._context.wall_clock(),
             self._grace_s,
-            routes_incomplete=loading
-            or any(each.get(key) is None for each in self._routes for key in each.undecodable),
+            unread_sources=ROUTE_SOURCES.values() if loading or undecodable else self._disabled,
         )
         removed = frozenset(published).difference(desired.hostnames)
         pending = self._pending_elsewhere(gateway, removed) if removed else ()
-        moving = dict.fromkeys(pending, DesiredHostname(keep_s=self._grace_s))
+        moving = dict.fromkeys(pending, DesiredHostname(keep_s=self._grace_s, standby=True))
         if moving or loading:
             return replace(desired, hostnames={**desired.hostnames, **moving}, requeue_after_s=POLL_S)
         return desired
@@ -125,5 +124,5 @@ GATEWAY_SOURCES: Final = tuple(
     SourceRegistration(
         name, f"Publish the hostnames of {ref.kind}s. Requires the Gateway API CRDs.", (GATEWAYS, ref), _attach
     )
-    for name, ref in ROUTES_BY_SOURCE.items()
+    for ref, name in ROUTE_SOURCES.items()
 )

@@ -42,6 +42,7 @@ GATEWAYS: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "httproutes", "HTTPRoute")
 GRPC_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "grpcroutes", "GRPCRoute")
 TLS_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tlsroutes", "TLSRoute")
+ROUTE_SOURCES: Final = {HTTP_ROUTES: "gateway", GRPC_ROUTES: "grpcroute", TLS_ROUTES: "tlsroute"}
 PROTOCOLS: Final = {HTTP_ROUTES: ("HTTP", "HTTPS"), GRPC_ROUTES: ("HTTP", "HTTPS"), TLS_ROUTES: ("TLS",)}
 
 
@@ -284,16 +285,18 @@ def plan_endpoint(
     now: datetime,
     grace_s: float = ACCEPTANCE_GRACE_S,
     *,
-    routes_incomplete: bool = False,
+    unread_sources: Container[str] = (),
 ) -> DesiredEndpoint:
     """Compute the desired EndpointRecordSet of a Gateway.
 
-    `published` holds the current hostnames. Those of routes with unknown acceptance are kept, and all are kept if
-    some routes could not be read (`routes_incomplete`). `labels` maps namespaces to their labels.
+    `published` holds the current hostnames. Those of routes with unknown acceptance are kept, as are those of
+    `unread_sources`, which are disabled or could not read all their routes. `labels` maps namespaces to their labels.
     """
     accepted: dict[str, list[EndpointOptions]] = {}
-    if routes_incomplete:
-        accepted = {name: [each.options] for name, each in published.items()}
+    sources: dict[str, set[str]] = {}
+    for name, spec in published.items():
+        if unread := {each for each in spec.sources or ["gateway"] if each in unread_sources}:
+            accepted[name], sources[name] = [spec.options], unread
     frozen: set[str] = set()
     warnings: list[SourceWarning] = []
     skipped, disallowed = _SkippedHostnames(), _SkippedHostnames()
@@ -311,6 +314,8 @@ def plan_endpoint(
         if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
             skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
             matched = matched & published.keys() if evaluation.acceptance is RouteAcceptance.UNKNOWN else set()
+        for name in matched:
+            sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
         if route.annotations.blockers:
             skipped.add(route, route.annotations.skip(matched))
             frozen |= matched & published.keys()
@@ -321,7 +326,8 @@ def plan_endpoint(
     hostnames = dict.fromkeys(frozen, KEEP)
     for name, options in accepted.items():
         retained = [published[name].options] if name in frozen else []
-        hostnames[name] = DesiredHostname(gateway.addresses, merge_options(options + retained))
+        recorded = None if sources[name] == {"gateway"} else tuple(sorted(sources[name]))
+        hostnames[name] = DesiredHostname(gateway.addresses, merge_options(options + retained), sources=recorded)
     reported = skipped.select(hostnames) + disallowed.select(hostnames)
     desired = DesiredEndpoint(hostnames, reported, warnings, min(delays_s, default=None))
     return gateway.annotations.apply(desired, published)

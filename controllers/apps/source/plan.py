@@ -70,7 +70,12 @@ def classify_targets(values: Iterable[str]) -> Targets:
     """Parse targets that may be addresses or hostnames. A malformed address is not taken for a hostname."""
     unique = set(values)
     addresses = {each for each in unique if ":" in each or re.fullmatch("[0-9.]+", each)}
-    return parse_targets(sorted(addresses), sorted(unique - addresses))
+    names = sorted(unique - addresses)
+    found = parse_targets(sorted(addresses), names)
+    if names and any(each.type is TargetType.IP_ADDRESS for each in found.valid):
+        error = f"{names[0][:MAX_QUOTED_CHARS]!r} was dropped because targets must be either addresses or a hostname"
+        return Targets(found.valid, (*found.errors, error))
+    return found
 
 
 def merge_targets(groups: Sequence[Targets]) -> Targets:
@@ -97,13 +102,16 @@ class DesiredHostname:
     """The desired state of a hostname.
 
     Without targets or records, it keeps its published state for `keep_s` seconds. The default is a grace period,
-    because a restarting load balancer controller may briefly clear the status.
+    because a restarting load balancer controller may briefly clear the status. With `standby`, another object's
+    targets replace the kept ones instead of being merged with them.
     """
 
     targets: Targets = field(default_factory=Targets)
     options: EndpointOptions = NO_OPTIONS
     records: tuple[EndpointRecords, ...] = ()
     keep_s: float | None = None
+    standby: bool = False
+    sources: tuple[str, ...] | None = None
 
 
 KEEP: Final = DesiredHostname(keep_s=math.inf)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain, islice, product
 from typing import Any, Final
 
@@ -167,26 +167,44 @@ class ServicePlanner:
         if service.has_hostnames and any(map(is_loading, self._related.get(service.source, ()))):
             return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
         found: dict[str, list[Targets]] = {}
+        hostnames: dict[str, DesiredHostname] = {}
         warnings = []
         for names, internal in ((annotations.hostnames, False), (annotations.internal_hostnames, True)):
-            by_prefix = self._find_targets(service, internal) if names else []
-            if by_prefix is None:
-                message = f"Publishing {names[0]} for this type of Service requires --{service.source}-source-enabled."
+            if not names:
+                continue
+            explicit = annotations.targets or (internal and service.source == "clusterip")
+            source = "service" if explicit and "service" in self._enabled else service.source
+            if source not in self._enabled:
+                message = f"Publishing {names[0]} for this type of Service requires --{source}-source-enabled."
                 warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
-            for (prefix, targets), name in islice(product(by_prefix or (), names), MAX_CANDIDATES):
+                hostnames |= dict.fromkeys(self._from_disabled_source(set(names), published), KEEP)
+                continue
+            uses_cluster_ip = service.source == "clusterip" or (internal and service.source == "service")
+            if uses_cluster_ip and not (annotations.targets or service.cluster_ip.valid):
+                message = f"Publishing {names[0]} requires spec.clusterIP or a target annotation."
+                warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
+            template = DesiredHostname(options=annotations.options, sources=None if source == "service" else (source,))
+            for (prefix, targets), name in islice(
+                product(self._find_targets(service, internal), names), MAX_CANDIDATES
+            ):
                 found.setdefault(prefix + name, []).append(targets)
-        hostnames = {name: DesiredHostname(merge_targets(each), annotations.options) for name, each in found.items()}
+                hostnames[prefix + name] = template
+        hostnames |= {name: replace(hostnames[name], targets=merge_targets(each)) for name, each in found.items()}
         return annotations.apply(DesiredEndpoint(hostnames, warnings=warnings), published)
 
-    def _find_targets(self, service: Service, internal: bool) -> list[tuple[str, Targets]] | None:
-        """Return pairs of a hostname prefix and its targets, or None if the required source is disabled."""
-        if not self._enabled.isdisjoint({"service", service.source}):
-            if service.annotations.targets:
-                return [("", classify_targets(service.annotations.targets))]
-            if internal and service.source in {"service", "clusterip"}:
-                return [("", service.cluster_ip)]
-        if service.source not in self._enabled:
-            return None
+    def _from_disabled_source(self, names: set[str], published: Published) -> Iterator[str]:
+        """Yield those of `names`, and their per-Pod hostnames, that a source published before it was disabled."""
+        for name, each in published.items():
+            requested = name in names or (each.sources == ("headless",) and name.partition(".")[2] in names)
+            if requested and self._enabled.isdisjoint(each.sources or ["service"]):
+                yield name
+
+    def _find_targets(self, service: Service, internal: bool) -> list[tuple[str, Targets]]:
+        """Return pairs of a hostname prefix and its targets."""
+        if service.annotations.targets:
+            return [("", classify_targets(service.annotations.targets))]
+        if internal and service.source == "service":
+            return [("", service.cluster_ip)]
         if service.source == "headless":
             return [(prefix, classify_targets(each)) for prefix, each in self._pod_targets(service).items()]
         return [("", self._node_targets(service) if service.source == "nodeport" else service.addresses)]

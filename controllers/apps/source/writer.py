@@ -118,7 +118,13 @@ class EndpointWriter:
         for name, each in hostnames.items():
             if each.targets.valid or each.records:
                 specs.append(
-                    HostnameSpec(hostname=name, targets=each.targets.valid, options=each.options, records=each.records)
+                    HostnameSpec(
+                        hostname=name,
+                        targets=each.targets.valid,
+                        options=each.options,
+                        records=each.records,
+                        sources=each.sources,
+                    )
                 )
             elif name in published:
                 remaining_s = (
@@ -128,7 +134,7 @@ class EndpointWriter:
                     since = self._kept_since.setdefault(owner, {})[name] = previous.get(name, now)
                     remaining_s -= now - since
                 if remaining_s > 0:
-                    specs.append(published[name])
+                    specs.append(published[name].model_copy(update={"standby": each.standby or None}))
                     delay_s = min(delay_s, remaining_s)
         return specs, delay_s
 
@@ -195,7 +201,7 @@ def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
     overrides = tuple(
         each.model_copy(update={"targets": None}) if each.targets == targets else each
         for each in hostnames
-        if (each.targets, each.options, each.records) != (targets, NO_OPTIONS, ())
+        if each.targets != targets or each.options != NO_OPTIONS or each.records or each.sources or each.standby
     )
     names = tuple(each.hostname for each in hostnames)
     return EndpointRecordSetSpec(hostnames=names, targets=targets, overrides=overrides or None)

@@ -149,7 +149,20 @@ async def test_service_targets(
     assert "a" in source.plan(service, {"a": HostnameSpec(hostname="a")}).hostnames, "unsynced caches must not delete"
     for informer in source.related:
         await informer._relist()
-    assert targets(source.plan(service, {})) == expected
+    desired = source.plan(service, {})
+    assert targets(desired) == expected
+    published = {name: HostnameSpec(hostname=name, sources=each.sources) for name, each in desired.hostnames.items()}
+    disabled = ServicePlanner(MagicMock(enabled={"clusterip" if by_default else "service"}))
+    assert disabled.plan(service, published).hostnames == dict.fromkeys(expected, KEEP)
+    assert not disabled.plan(parse_service(manifest(spec, hostname="other")), published).hostnames
+
+
+def test_unusable_service_targets_are_reported() -> None:
+    plan = ServicePlanner(MagicMock(enabled={"clusterip"})).plan
+    assert "spec.clusterIP" in plan(parse_service(manifest({}, hostname="a")), {}).warnings[0].message
+    mixed = plan(parse_service(manifest({}, hostname="a", target="192.0.2.1,lb.test")), {})
+    assert targets(mixed) == {"a": "192.0.2.1"}
+    assert "lb.test" in mixed.hostnames["a"].targets.errors[0]
 
 
 def test_route_annotations_cannot_redirect_freeze_or_expose_another_route() -> None:
@@ -225,9 +238,16 @@ async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
         assert specs["a", "A"]["ttl"] == 30
         assert specs["a", "MX"]["mx"] == {"records": [{"preference": 10, "exchange": "mail.test"}]}
         assert set(specs["_dmarc", "TXT"]["txt"]["values"]) == {"v=DMARC1; p=none", "quoted"}
+        await harness.stop_manager()
+        harness._apps = AppsConfig(sources=harness._apps.sources - {"tlsroute"})
+        await harness.start_manager()
         for ref in (INGRESSES, DNS_ENDPOINTS):
             await harness.client.delete(ref, namespace=NAMESPACE, name="x")
         await harness.until_records(tls, ("a", "A", "192.0.2.2"))
+        # The disabled source's hostname stays and follows the Gateway, while the enabled one's is deleted.
+        await harness.client.delete(GRPC_ROUTES, namespace=NAMESPACE, name="x")
+        await harness.annotate(GATEWAYS, "x", annotated(target="192.0.2.4"))
+        await harness.until_records(("tls", "A", "192.0.2.4"))
 
 
 async def test_proxied_service_is_frozen_by_unsupported_annotation(harness: Harness) -> None:
