@@ -234,6 +234,10 @@ async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str
     elif written and (status := _saved_status(ref, saved)):
         patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
         await client.patch_merge(ref, patch, namespace=namespace, name=name, subresource="status")
+    managers = saved["metadata"].get("managedFields", ())
+    if written and any(each["operation"] == "Apply" for each in managers):
+        # The writes above took over the changed fields, so server-side apply could no longer change or remove them.
+        await client.patch_merge(ref, {"metadata": {"managedFields": managers}}, namespace=namespace, name=name)
     if _is_terminating(saved) and written:
         await client.delete(ref, namespace=namespace, name=name)
 

@@ -123,6 +123,9 @@ spec:
                             x-kubernetes-list-type: atomic
                             items:
                               type: string
+                    standby:
+                      type: boolean
+                      description: Whether to omit these targets once another EndpointRecordSet in the namespace has some.
                     sources:
                       type: array
                       description: Sources that generated the hostname, unless that is only the main one for the object's

@@ -117,6 +117,9 @@ async def test_restore_command_reverts_changes(scenario: Scenario, tmp_path: Pat
     await scenario.harness.until_all_programmed(RECORD_SETS, [WWW.name, MAIL.name])
     await scenario.harness.until_condition(RECORD_SETS, "a-loser", "Accepted", "False", "RecordSetConflict")
     await scenario.harness.until_deleted(RECORD_SETS, LATER.name)
+    restored = await scenario.harness.client.get(RECORD_SETS, namespace=scenario.harness.namespace, name=WWW.name)
+    owners = [each["operation"] for each in restored["metadata"]["managedFields"] if "f:spec" in each["fieldsV1"]]
+    assert owners == ["Apply"], "a later server-side apply must not conflict with the restore"
 
 
 @pytest.mark.slow

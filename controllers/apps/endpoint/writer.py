@@ -15,7 +15,6 @@ import structlog
 
 from controllers.api.condition import Reason
 from controllers.api.endpoint import (
-    ENDPOINT_MANAGER,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
@@ -41,8 +40,15 @@ from controllers.apps.endpoint.inputs import (
     lost_conflict,
     record_key,
 )
-from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan, find_orphans, hashed_name
+from controllers.apps.endpoint.plan import (
+    COPIED_ANNOTATIONS,
+    GeneratedRecordSet,
+    HostnamePlan,
+    find_orphans,
+    hashed_name,
+)
 from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.writes import write_generated
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import run_concurrently
 from kube.client import Client
@@ -283,9 +289,7 @@ class RecordSetWriter:
         return plan
 
     async def _apply(self, desired: GeneratedRecordSet) -> None:
-        """Apply a RecordSet. An uncached one is not forced, because another client may just have created it."""
-        forced = desired.existing is not None
-        await self._client.apply(RECORD_SETS, desired.manifest(), manager=ENDPOINT_MANAGER, force=forced)
+        await write_generated(self._client, RECORD_SETS, desired.manifest(), desired.existing, COPIED_ANNOTATIONS)
 
     async def _delete(self, existing: RecordSet) -> None:
         """Delete a RecordSet unless it has changed since its ownership was checked."""

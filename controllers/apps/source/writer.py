@@ -24,6 +24,7 @@ from controllers.api.endpoint import (
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
+from controllers.apps.shared.writes import write_generated
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventType
@@ -175,9 +176,7 @@ class EndpointWriter:
         ref = ENDPOINT_RECORD_SETS
         manifest = {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": spec.dump()}
         try:
-            await self._context.client.apply(
-                ref, manifest, manager=labels[MANAGED_BY_LABEL], force=existing is not None
-            )
+            await write_generated(self._context.client, ref, manifest, existing, annotations)
         except (BadRequest, Forbidden, Invalid, NotFound, TooLarge) as error:
             _log.warning("EndpointRecordSet rejected", endpoint=str(key), message=error.message)
             self._warn(

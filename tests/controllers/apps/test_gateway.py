@@ -111,6 +111,11 @@ async def test_moved_route_stays_published_until_the_new_gateway_decides(harness
     await harness.route("two", "edge", "b.example.test")
     await harness.until_records(A, B)
     assert "a.example.test" in (await harness.get(ENDPOINT_RECORD_SETS, EDGE))["spec"]["hostnames"]
+    # Another object's addresses replace the kept ones instead of being merged with them.
+    await harness.endpoint("other", ["a.example.test"], "192.0.2.3")
+    await harness.until_records(("a", "A", "192.0.2.3"), B)
+    await harness.client.delete(ENDPOINT_RECORD_SETS, namespace=NAMESPACE, name="other")
+    await harness.until_records(A, B)
     await harness.set_route_status("one", "next", accepted, generation=2)
     await harness.until_records(B, *([("a", "A", "192.0.2.2")] if accepted else []))
 

@@ -271,6 +271,22 @@ async def test_proxied_service_is_frozen_by_unsupported_annotation(harness: Harn
     await harness.until_records(("b", "A", "192.0.2.2"))
 
 
+async def test_fields_of_another_field_manager_are_removed(harness: Harness) -> None:
+    await harness.zone("zone", "example.test", provider=CLOUDFLARE.provider.dump())
+    annotations = annotated(hostname="a.example.test,b.example.test", target="192.0.2.1")
+    await harness.create(SERVICES, "x", {"ports": [{"port": 80}]}, annotations=annotations)
+    await harness.until_records(("a", "A", "192.0.2.1"), ("b", "A", "192.0.2.1"))
+    for ref in (ENDPOINT_RECORD_SETS, RECORD_SETS):
+        for each in (await harness.client.list(ref)).items:
+            metadata = {"namespace": NAMESPACE, "name": each["metadata"]["name"]}
+            copy = {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata, "spec": each["spec"]}
+            await harness.client.apply(ref, copy, manager="restore")
+    changed = annotated(hostname="a.example.test", target="192.0.2.2", cloudflare_proxied="true")
+    await harness.annotate(SERVICES, "x", changed)
+    await harness.until_records(("a", "A", "192.0.2.2"))
+    assert "ttl" not in (await harness.client.list(RECORD_SETS)).items[0]["spec"]
+
+
 async def test_merging_stays_within_a_namespace(tmp_path: Path) -> None:
     async with Harness(tmp_path, AppsConfig(record_set_namespace=NAMESPACE)) as harness:
         await harness.namespace("team")

@@ -1,0 +1,44 @@
+"""Writes of generated objects."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from controllers.api.endpoint import MANAGED_BY_LABEL, EndpointRecordSet
+from controllers.api.record_set import RecordSet
+from kube.client import Client
+from kube.errors import NotFound
+from kube.objects import ResourceRef
+
+
+async def write_generated(
+    client: Client,
+    ref: ResourceRef,
+    manifest: Mapping[str, Any],
+    existing: EndpointRecordSet | RecordSet | None,
+    annotations: Iterable[str],
+) -> None:
+    """Write an object, removing the spec fields and those `annotations` that the manifest omits. Raises KubeError.
+
+    Removals use a merge patch, because server-side apply keeps the fields and hostnames of other field managers,
+    such as a restore tool. An uncached object is not forced, because another client may just have created it.
+    """
+    manager = manifest["metadata"]["labels"][MANAGED_BY_LABEL]
+    if existing is not None:
+        meta, spec = existing.meta, existing.spec.dump()
+        present = dict.fromkeys(meta.annotations.keys() & annotations)
+        patch = _with_removals({"metadata": {"annotations": present}, "spec": spec}, manifest)
+        if patch != manifest or set(spec.get("hostnames", ())).difference(manifest["spec"].get("hostnames", ())):
+            with suppress(NotFound):
+                await client.patch_merge(ref, patch, namespace=meta.namespace, name=meta.name, field_manager=manager)
+                return
+    await client.apply(ref, manifest, manager=manager, force=existing is not None)
+
+
+def _with_removals(old: Any, new: Any) -> Any:
+    """Return `new` with a null for each field that only `old` has."""
+    if not (isinstance(old, dict) and isinstance(new, dict)):
+        return new
+    return dict.fromkeys(old) | {name: _with_removals(old.get(name), value) for name, value in new.items()}
