@@ -147,7 +147,7 @@ def test_watch_rows_align_with_the_initial_list(cli: Cli, populated_zone: str) -
         new = process.stdout.read_until("later")
         programmed = process.stdout.read_until("True       True")
         head = next(line for line in process.stdout.seen if line.startswith("NAME"))
-        assert new.index("later") == programmed.index("later") == head.index("NAME", 1)
+        assert new.index("later") == programmed.index("later") == head.index("RECORD")
 
 
 def test_watch_supports_several_kinds(cli: Cli) -> None:

@@ -220,7 +220,7 @@ def test_probe_plan_tracks_allowed_withdrawals_and_reconcile_requests() -> None:
             ZoneUnitView(key=unit.key, parts=(unit,), zone_class=None, provider=None), unit, ProbeSettings()
         )
 
-    assert [each.name for each in plan().records] == ["www"]
+    assert {each.name for each in plan().records} == {"www"}
     assert plan() == plan()
     assert plan() != plan(**{RECONCILE_REQUEST: "now"})
 
