@@ -32,6 +32,7 @@ from controllers.api.record_withdrawal import (
     address_label,
 )
 from controllers.api.zone import Zone
+from controllers.apps.endpoint.generated import write_generated
 from controllers.apps.endpoint.inputs import (
     RECORD_KEY_INDEX,
     EndpointInputs,
@@ -48,7 +49,6 @@ from controllers.apps.endpoint.plan import (
     hashed_name,
 )
 from controllers.apps.shared.context import AppContext
-from controllers.apps.shared.writes import write_generated
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import run_concurrently
 from kube.client import Client

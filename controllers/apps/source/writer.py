@@ -21,10 +21,10 @@ from controllers.api.endpoint import (
     EndpointRecordSetSpec,
     HostnameSpec,
 )
+from controllers.apps.endpoint.generated import write_generated
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
-from controllers.apps.shared.writes import write_generated
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventType
