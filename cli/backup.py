@@ -29,6 +29,7 @@ from controllers.api.group import (
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
+from controllers.api.zone_history import ZONE_HISTORIES
 from kube.client import Client
 from kube.errors import NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -64,6 +65,7 @@ RESOURCES: Final = (
     ENDPOINT_RECORD_SETS,
     RECORD_SETS,
     ZONES,
+    ZONE_HISTORIES,
     ZONE_UNITS,
     HOSTED_ZONES,
     RECORD_WITHDRAWALS,
@@ -123,7 +125,7 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
             if ref != SECRETS:
                 objects[ref] |= {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
         except ResourceNotServed:
-            if ref.group == GROUP and ref != UPDATE_KEYS:
+            if ref.group == GROUP and ref not in (UPDATE_KEYS, ZONE_HISTORIES):
                 raise
     return objects
 
@@ -134,7 +136,7 @@ def load_backup(file: Path) -> Objects:
         content = orjson.loads(file.read_bytes())
         if content["format"] != FORMAT:
             raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-        saved = {ref.kind: [] for ref in (*ADDED_SOURCES, UPDATE_KEYS)} | content["objects"]
+        saved = {ref.kind: [] for ref in (*ADDED_SOURCES, UPDATE_KEYS, ZONE_HISTORIES)} | content["objects"]
         return {ref: {ObjectKey.parse(obj): obj for obj in saved[ref.kind]} for ref in RESOURCES}
     except (ValueError, LookupError, TypeError) as error:
         raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error

@@ -27,6 +27,7 @@ from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.apps.update.view import UpdateContext
 from controllers.core.declaration.grant import evaluate_grants, has_grant
+from controllers.core.history.controller import HistoryRecorder
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.waiver.controller import WaiverReconciler
 from controllers.core.webhook.handler import AdmissionHandlers, LookupUnavailableError
@@ -115,6 +116,7 @@ class ManagerConfig:
     webhook: WebhookConfig | None = None
     apps: AppsConfig | None = None
     lease_duration_s: float = 15.0
+    record_history: bool = False
 
 
 class Manager:
@@ -261,6 +263,8 @@ class Manager:
                 for app in self._apps:
                     controllers += stack.enter_context(app.lead())
                 async with asyncio.TaskGroup() as tasks:
+                    if self._config.record_history:
+                        tasks.create_task(HistoryRecorder(self._client, self._core).run())
                     for controller in controllers:
                         tasks.create_task(controller.run())
                     for queue in conversions:

@@ -22,6 +22,7 @@ from controllers.api.group import (
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
+from controllers.api.zone_history import ZONE_HISTORIES
 from controllers.apps.endpoint.conversion_api import AUTH_CONFIG_NAME, AUTH_CONFIG_NAMESPACE, CONFIG_MAPS
 from controllers.apps.registry import SOURCES
 from controllers.apps.shared.context import SourceRegistration
@@ -93,6 +94,7 @@ def core_permissions() -> Iterator[Permission]:
         yield from allow(ref, (*WATCH_VERBS, *WRITE_VERBS))
     yield from allow(RECORD_WITHDRAWALS, (*WATCH_VERBS, "create"))
     yield from allow(ZONES, ("patch",))
+    yield from allow(ZONE_HISTORIES, ("get", "create", "patch"))
     for ref in (ZONES, RECORD_SETS, RECORD_WITHDRAWALS, RECORD_WITHDRAWAL_WAIVERS, ENDPOINT_RECORD_SETS):
         yield from allow(ref, ("patch",), "status")
     yield from allow(LEASES, ("create",), namespace=OWN_NAMESPACE)

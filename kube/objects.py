@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
@@ -67,6 +68,27 @@ class ObjectKey(NamedTuple):
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
 
+SpecManagers = tuple[tuple[str, tuple[str, ...]], ...]
+"""Field managers and the top-level spec fields in which they own a value, latest writer first."""
+
+
+def _parse_spec_managers(entries: list[dict[str, Any]], values: Any) -> SpecManagers:
+    found = []
+    for entry in entries:
+        if spec := (entry.get("fieldsV1") or {}).get("f:spec"):
+            # A manager that has lost all values in an object can still own the object itself.
+            fields = tuple(
+                [name[2:] for name, owned in spec.items() if owned or not isinstance(values.get(name[2:]), dict)]
+            )
+            found.append((entry.get("time") or "", entry.get("manager") or "", fields))
+    return _intern(tuple([each[1:] for each in sorted(found, reverse=True)]))
+
+
+@lru_cache(maxsize=256)
+def _intern(managers: SpecManagers) -> SpecManagers:
+    return managers
+
+
 @dataclass(frozen=True, slots=True)
 class ObjectMeta:
     """The metadata fields that controllers use. Timestamps are RFC 3339 strings."""
@@ -82,6 +104,7 @@ class ObjectMeta:
     deletion_timestamp: str | None = None
     creation_timestamp: str = ""
     owner_uids: tuple[str, ...] = ()
+    spec_managers: SpecManagers = field(default=(), repr=False, compare=False)
     key: ObjectKey = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -104,6 +127,7 @@ class ObjectMeta:
             deletion_timestamp=get("deletionTimestamp"),
             creation_timestamp=get("creationTimestamp") or "",
             owner_uids=tuple(owner["uid"] for owner in get("ownerReferences") or ()),
+            spec_managers=_parse_spec_managers(get("managedFields") or [], obj.get("spec") or {}),
         )
 
     @property

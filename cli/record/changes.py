@@ -19,8 +19,9 @@ from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import parse_record_set
+from controllers.api.zone_history import DELETED_BY_ANNOTATION
 from kube.client import Client
-from kube.errors import Conflict, Forbidden, KubeError, NotFound
+from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
 from kube.timestamp import format_time, utc_now
 from kube.watch import WatchScope, list_and_watch
@@ -160,6 +161,10 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
         try:
             if change.new is None:
                 version = manifest["metadata"]["resourceVersion"]
+                if manager and not dry_run:
+                    patch = {"metadata": {"resourceVersion": version, "annotations": {DELETED_BY_ANNOTATION: manager}}}
+                    with suppress(Forbidden, Invalid, NotFound):  # The history must not block a change.
+                        version = (await client.patch_merge(RECORD_SETS, patch, **key))["metadata"]["resourceVersion"]
                 with suppress(NotFound):
                     await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
                 return change
@@ -213,7 +218,7 @@ async def apply_changes(client: Client, changes: Sequence[Change], manager: str 
         if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
             raise CommandError(f"the existing records are kept because of {unmet[0]}")
         for each in (each for each in changes if not each.new):
-            written.append(await _write(client, each))
+            written.append(await _write(client, each, manager))
             successors = [other for other in successors if other.fqdn != each.record.fqdn]
     except (CommandError, KubeError):
         for record in successors:

@@ -124,6 +124,7 @@ def manager_command(
         webhook=_build_webhook_config(webhook_listen, webhook_cert_dir, drain_delay),
         apps=apps,
         lease_duration_s=lease_duration_seconds,
+        record_history=True,
     )
     metrics = None if metrics_listen is None else parse_listen_address(metrics_listen, "--metrics-listen")
     try:

@@ -83,6 +83,14 @@ rules:
 - apiGroups:
   - dns.appthrust.io
   resources:
+  - zonehistories
+  verbs:
+  - create
+  - get
+  - patch
+- apiGroups:
+  - dns.appthrust.io
+  resources:
   - zones
   verbs:
   - get

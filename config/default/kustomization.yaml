@@ -8,6 +8,7 @@ resources:
 - definitions/zoneunits.dns.appthrust.io.yaml
 - definitions/recordwithdrawals.dns.appthrust.io.yaml
 - definitions/recordwithdrawalwaivers.dns.appthrust.io.yaml
+- definitions/zonehistories.dns.appthrust.io.yaml
 - definitions/updatekeys.dns.appthrust.io.yaml
 - definitions/endpointrecordsets.endpoint.dns.appthrust.io.yaml
 - definitions/endpointprovidercapabilities.endpoint.dns.appthrust.io.yaml

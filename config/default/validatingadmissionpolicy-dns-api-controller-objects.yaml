@@ -21,6 +21,7 @@ spec:
       resources:
       - zoneunits
       - zoneunits/status
+      - zonehistories
       - zones/status
       - zoneclasses/status
       - recordsets/status

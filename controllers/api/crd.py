@@ -21,6 +21,7 @@ from controllers.api.schema import structural_schema
 from controllers.api.update_key import UPDATE_KEYS, UpdateKeySpec, UpdateKeyStatus
 from controllers.api.zone import ZoneSpec, ZoneStatus
 from controllers.api.zone_class import ZoneClassSpec, ZoneClassStatus
+from controllers.api.zone_history import ZONE_HISTORIES, ZoneHistorySpec
 from controllers.api.zone_unit import ZoneUnitSpec, ZoneUnitStatus
 from kube.objects import ResourceRef
 from zonemodel.model import Model
@@ -162,6 +163,14 @@ KINDS = (
         short_names=("rww",),
         strict=False,
         immutable=("claimRef", "specDigest", "address", "reason", "reservationRef"),
+    ),
+    KindDefinition(
+        ZONE_HISTORIES,
+        "ZoneHistory stores the recent changes to a Zone's records, for `dns-api zone history`. Only the manager writes it.",
+        ZoneHistorySpec,
+        None,
+        (PrinterColumn("Revision", ".spec.revision", "integer"), PrinterColumn("Changed", ".spec.time"), AGE),
+        categories=(),
     ),
     KindDefinition(
         UPDATE_KEYS,

@@ -75,6 +75,14 @@ core:
   - apiGroups:
     - dns.appthrust.io
     resources:
+    - zonehistories
+    verbs:
+    - create
+    - get
+    - patch
+  - apiGroups:
+    - dns.appthrust.io
+    resources:
     - zones
     verbs:
     - get

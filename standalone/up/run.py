@@ -127,7 +127,12 @@ async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, 
     # A fixed identity is safe because the data directory is locked. It lets the manager reacquire the Lease
     # immediately after a crash.
     manager_config = ManagerConfig(
-        SERVER_NAME, SYSTEM_NAMESPACE, config.providers, apps=config.apps, lease_duration_s=LEASE_DURATION_S
+        SERVER_NAME,
+        SYSTEM_NAMESPACE,
+        config.providers,
+        apps=config.apps,
+        lease_duration_s=LEASE_DURATION_S,
+        record_history=True,
     )
     manager = Manager(client, manager_config)
     gateway = manager.attach_update_gateway()

@@ -50,6 +50,7 @@ class Harness:
     """Synchronous handle on the installation; see `start_harness`."""
 
     def __init__(self, runner: asyncio.Runner) -> None:
+        self.record_history = False
         self._run = runner.run
         self._runner = runner
         self._queues: list[WorkQueue[Any]] = []
@@ -214,7 +215,10 @@ class Harness:
     async def _start_manager(self) -> None:
         self._queues.clear()
         manager = Manager(
-            self._client, ManagerConfig("manager", SYSTEM_NAMESPACE, self._providers, lease_duration_s=900.0)
+            self._client,
+            ManagerConfig(
+                "manager", SYSTEM_NAMESPACE, self._providers, lease_duration_s=900.0, record_history=self.record_history
+            ),
         )
         self._hooks = {hook.path: hook for hook in manager.admission.hooks()}
         self._manager = asyncio.create_task(manager.run())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cli.zone.history import read_history
 from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.runtime.recorder import EVENTS
 from kube.client import Client
@@ -65,6 +66,7 @@ async def test_conflicting_record_set_causes_no_writes_to_other_objects(harness:
 
 async def test_reconcile_request_is_only_copied_to_zone_unit(harness: Harness) -> None:
     await harness.set_up(*MANY[:5])
+    assert (await read_history(harness.client, ObjectKey(harness.namespace, ZONE))).is_current
     refs = [
         ref for ref in await watchable_resources(harness.client) if ref.kind != EVENTS.kind
     ]  # Both Event API groups.

@@ -11,7 +11,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [dns.appthrust.io]
-  resources: [zoneclasses, zones, recordsets, recordwithdrawals, recordwithdrawalwaivers, zoneunits{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
+  resources: [zoneclasses, zones, recordsets, recordwithdrawals, recordwithdrawalwaivers, zoneunits, zonehistories{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
   verbs: [get, list, watch]
 - apiGroups: [endpoint.dns.appthrust.io]
   resources: [endpointrecordsets]

@@ -13,7 +13,7 @@ spec:
     - apiGroups: [dns.appthrust.io]
       apiVersions: ["*"]
       operations: [CREATE, UPDATE]
-      resources: [zoneunits, zoneunits/status, zones/status, zoneclasses/status, recordsets/status]
+      resources: [zoneunits, zoneunits/status, zonehistories, zones/status, zoneclasses/status, recordsets/status]
     - apiGroups: [hosted.dns.appthrust.io]
       apiVersions: ["*"]
       operations: [CREATE, UPDATE]

@@ -97,7 +97,7 @@ async def _publish(harness: Harness, every: list[Claim]) -> None:
 
 
 async def _assert_minimal_writes(harness: Harness, edited: Claim) -> None:
-    """Assert that an edit writes only its RecordSet, one ZoneUnit part, the manifest and one page."""
+    """Assert that an edit writes only its RecordSet, one ZoneUnit part, the history, the manifest and one page."""
     before = await _versions(harness.client)
     await harness.publish(edited)
     harness.assert_answered([edited])
@@ -107,7 +107,7 @@ async def _assert_minimal_writes(harness: Harness, edited: Claim) -> None:
     kinds = Counter(kind for kind, _ in written)
     snapshot = ("HostedZone", ObjectKey(harness.namespace, ZONE))
     assert written >= {("RecordSet", ObjectKey(harness.namespace, edited.name)), snapshot}
-    assert kinds == {"RecordSet": 1, "ZoneUnit": 1, "HostedZone": 3}, written
+    assert kinds == {"RecordSet": 1, "ZoneUnit": 1, "ZoneHistory": 1, "HostedZone": 3}, written
     created, deleted = after.keys() - before.keys(), before.keys() - after.keys()
     assert [kind for kind, _ in created | deleted] == ["HostedZone"] * 2, "exactly one page must be replaced"
     assert (len(created), len(deleted)) == (1, 1)

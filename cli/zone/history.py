@@ -1,0 +1,222 @@
+"""Reading a zone's history, and planning and applying rollbacks. Nothing here prints."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import json
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import reduce
+from operator import xor
+from typing import Final
+
+from cli.api.conditions import find_condition
+from cli.api.connection import CommandError
+from cli.record.changes import Change, apply_changes
+from cli.record.store import Record, find_owner
+from cli.zone.manifests import Manifest, zone_ref_key
+from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.zone_history import (
+    CONTENT_FIELDS,
+    ZONE_HISTORIES,
+    Content,
+    RecordChange,
+    Revision,
+    ZoneHistorySpec,
+    content_of,
+    parse_history,
+    record_checksum,
+)
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from kube.client import Client
+from kube.errors import Forbidden, NotFound
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.model import encode_canonical
+from zonemodel.name import Fqdn
+
+FIELD_MANAGER: Final = "dns-api-rollback"
+CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
+
+
+@dataclass(frozen=True, slots=True)
+class History:
+    """The stored revisions, oldest first. `is_current` is false if they lack the latest changes to `items`."""
+
+    revisions: Sequence[Revision]
+    latest: int
+    items: Mapping[ObjectKey, UnitRecordSet]
+    is_current: bool
+
+    @property
+    def earliest(self) -> int:
+        """The oldest revision that a rollback can reach."""
+        return max([self.latest - len(self.revisions), *(each.number for each in self.revisions if each.incomplete)])
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    change: RecordChange
+    note: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class RollbackPlan:
+    """The steps that restore the records of `revision`, and the writes that carry them out."""
+
+    revision: int
+    steps: list[Step] = field(default_factory=list)
+    skipped: list[Step] = field(default_factory=list)
+    writes: list[Change] = field(default_factory=list)
+
+    @property
+    def token(self) -> str:
+        """A digest that differs if the steps do."""
+        return hashlib.sha256(encode_canonical([each.change.dump() for each in self.steps])).hexdigest()
+
+
+def format_content(kind: str, content: Content | None) -> list[str]:
+    """Return the TTL and value of each record, followed by any provider options."""
+    if content is None:
+        return []
+    record = Record({"spec": content | {"type": kind}}, Fqdn(""))
+    options = [f"options {json.dumps(content['options'], sort_keys=True)}"] if content.get("options") else []
+    return [f"{record.ttl or '-'} {value}" for value in record.values] + options
+
+
+def guard_message(zone: Manifest) -> str:
+    """Return the message of the change guard, or an empty string if it does not block the Zone."""
+    message = str((find_condition(zone, "Programmed") or {}).get("message", ""))
+    return message if CONFIRM_CHANGE in message else ""
+
+
+async def read_history(client: Client, zone: ObjectKey) -> History:
+    """Read a Zone's history, waiting a few seconds for changes that are not recorded yet."""
+    meta = ObjectMeta.parse(await client.get(ZONES, **zone._asdict()))
+    units = [each["spec"] for each in (await client.list(ZONE_UNITS, namespace=zone.namespace)).items]
+    parts = [ZoneUnitSpec.model_validate(each) for each in units if each["zone"]["ref"] == zone._asdict()]
+    items = {item.key: item for part in parts for item in part.record_sets}
+    checksum = reduce(xor, (record_checksum(key, content_of(item)) for key, item in items.items()), 0)
+    spec, seen = ZoneHistorySpec(), set()
+    for delay_s in CATCH_UP_DELAYS_S:
+        await asyncio.sleep(delay_s)
+        with suppress(NotFound):
+            spec = parse_history(await client.get(ZONE_HISTORIES, **zone._asdict()), meta) or spec
+        seen.add(spec.revision)
+        if spec.checksum == checksum or len(seen) > 2:  # A busy zone may never match.
+            break
+    try:
+        return History(spec.decode(), spec.revision, items, spec.checksum == checksum or len(seen) > 1)
+    except ValueError as error:
+        raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error
+
+
+async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> RollbackPlan:
+    """Plan a return to the records after revision `to`. None undoes the blocked changes, or else the last revision."""
+    history, manifest = await read_history(client, zone), await client.get(ZONES, **zone._asdict())
+    if not history.is_current:
+        raise CommandError(f"the history of Zone {zone} lacks the latest changes; retry, or run `dns-api doctor`")
+    if to is None:
+        to = history.latest if guard_message(manifest) else max(history.latest - 1, 0)
+    if not history.earliest <= to <= history.latest:
+        problem = "does not exist" if to > history.latest else "is out of reach because later changes are not stored"
+        raise CommandError(
+            f"revision {to} of Zone {zone} {problem}; choose one from {history.earliest} to {history.latest}"
+        )
+    undone = [change for each in reversed(history.revisions) if each.number > to for change in each.changes]
+    targets = {change.key: change.old for change in undone}
+    sources = {change.key: change.source for each in history.revisions for change in each.changes if change.source}
+    objects, readable = {}, set()
+    for namespace in {key.namespace for key in (*targets, *history.items)}:
+        with suppress(Forbidden):
+            listed = await client.list(RECORD_SETS, namespace=namespace)
+            objects |= {ObjectKey.parse(each): each for each in listed.items}
+            readable.add(namespace)
+    for key, item in history.items.items():  # Blocked and rejected edits are not in the history.
+        if key in objects and objects[key]["metadata"]["generation"] != item.observed_generation:
+            targets.setdefault(key, content_of(item))
+    planner = _Planner(manifest, objects, history.items, RollbackPlan(to))
+    for key, target in sorted(targets.items()):
+        if key.namespace in readable:
+            planner.restore(key, target, sources.get(key))
+        elif (current := content_of(history.items.get(key))) != target:
+            planner.add(key, current, target, f"you cannot read RecordSets in namespace {key.namespace}")
+    return planner.finish()
+
+
+class _Planner:
+    """A builder of a RollbackPlan. Creations come last, because they depend on which RecordSets remain."""
+
+    def __init__(
+        self,
+        zone: Manifest,
+        objects: Mapping[ObjectKey, Manifest],
+        items: Mapping[ObjectKey, UnitRecordSet],
+        plan: RollbackPlan,
+    ) -> None:
+        self._zone, self._objects, self._plan = zone, objects, plan
+        self._key, self._domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
+        self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
+        for key, item in items.items():
+            if not item.deletion_requested:
+                self._holders[item.name][item.type] = key
+        self._missing: dict[ObjectKey, Content] = {}
+        self._unwanted: dict[ObjectKey, Content] = {}
+
+    def restore(self, key: ObjectKey, target: Content | None, source: str | None) -> None:
+        obj, current = self._objects.get(key), None
+        if obj and zone_ref_key(obj) == self._key and "deletionTimestamp" not in obj["metadata"]:
+            current = {name: value for name, value in obj["spec"].items() if name in CONTENT_FIELDS}
+            if (owner := find_owner(obj)) and owner.is_source:
+                source = owner.name
+        if source:
+            self.add(key, current, target, f"managed by {source}")
+        elif current and target and all(current[each] == target[each] for each in ("name", "type")):
+            self.add(key, current, target)
+        else:
+            self._unwanted |= {key: current} if current else {}
+            self._missing |= {key: target} if target else {}
+
+    def finish(self) -> RollbackPlan:
+        for key, target in self._missing.items():
+            holders = self._holders[target["name"]]
+            same = holders.get(target["type"])
+            exclusive = [each for kind, each in holders.items() if "CNAME" in (kind, target["type"])]
+            rivals = [same] if target["name"] == "@" else [same, *exclusive]
+            if rival := next((each for each in rivals if each and each not in self._unwanted), None):
+                note = "its deletion is pending; roll back again once it is complete"
+                self.add(key, None, target, note if rival == key else f"RecordSet {rival} now holds this name")
+            elif same and same.namespace == key.namespace:
+                self.add(same, self._unwanted.pop(same), target)
+            else:
+                unused = key
+                while unused in self._objects:
+                    unused = unused._replace(name=f"{unused.name}-{self._plan.revision}")
+                self.add(unused, None, target)
+        for key, current in self._unwanted.items():
+            self.add(key, current, None)
+        return self._plan
+
+    def add(self, key: ObjectKey, old: Content | None, new: Content | None, skip_reason: str = "") -> None:
+        if old == new:
+            return
+        change = RecordChange(namespace=key.namespace, record_set=key.name, old=old, new=new)
+        if skip_reason:
+            self._plan.skipped.append(Step(change, skip_reason))
+            return
+        ref = {"name": self._key.name} if key.namespace == self._key.namespace else self._key._asdict()
+        base: Manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": key._asdict()}
+        base |= self._objects[key] if old else {"spec": {"zoneRef": ref, "provider": self._zone["spec"]["provider"]}}
+        kept = {name: value for name, value in base["spec"].items() if name not in CONTENT_FIELDS}
+        record, owner = Record(base, self._domain), find_owner(base)
+        restored = replace(record, manifest=base | {"spec": kept | new}) if new else None
+        self._plan.steps.append(Step(change, f"{owner.name} may revert this" if owner else ""))
+        self._plan.writes.append(Change(record if old else None, restored))
+
+
+async def apply_rollback(client: Client, plan: RollbackPlan) -> list[Change]:
+    """Write the RecordSets of a plan, as `apply_changes` does."""
+    # Updates and deletions are adjacent, so that the change guard counts them together.
+    return await apply_changes(client, sorted(plan.writes, key=lambda each: each.old is not None), FIELD_MANAGER)

@@ -1,0 +1,1 @@
+"""The controller that records the change history of each zone."""
