@@ -98,7 +98,7 @@ spec:
               hostedZoneID:
                 type: string
                 description: ID of the Route 53 hosted zone that is managed for this Zone.
-                pattern: ^Z[A-Z0-9]{1,31}$
+                pattern: ^[A-Z0-9]{1,32}$
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || self.spec.type == ''A'' || self.spec.type == ''AAAA'''

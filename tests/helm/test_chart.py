@@ -120,7 +120,7 @@ def test_disabled_provider_appears_only_in_manager_flags(name: str) -> None:
     off = {f"--{name}-controller-enabled=false", f"--{name}-endpoint-conversion-enabled=false"}
     assert off <= set(container(manifests, "manager")["args"])
     mentions = {
-        text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}" in text or f"{name}ident" in text
+        text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}-" in text or f"{name}ident" in text
     }
     assert mentions == off
 

@@ -64,6 +64,7 @@ spec:
         - --listen=:5353
         - --http=:8080
         - --cache-dir=/var/cache/dns-api
+        - --no-register
         - --udp-sockets=1
         - --rate-limit=1000
         - --rate-limit-slip=1

@@ -220,7 +220,7 @@ class ZoneData(Model):
         str,
         Field(
             alias="hostedZoneID",
-            pattern=HOSTED_ZONE_ID_PATTERN,
+            pattern="^[A-Z0-9]{1,32}$",  # The IDs of emulators such as moto do not start with Z.
             description="ID of the Route 53 hosted zone that is managed for this Zone.",
         ),
     ]

@@ -5,6 +5,7 @@
 - --listen=:{{ $server.port }}
 - --http=:{{ $server.httpPort }}
 - --cache-dir=/var/cache/dns-api
+- --no-register
 - --udp-sockets={{ $server.udpSockets }}
 {{- if $server.minimalResponses }}
 - --minimal-responses
