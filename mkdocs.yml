@@ -41,6 +41,7 @@ nav:
     - guides/name-server.md
   - Providers:
     - guides/hosted.md
+    - guides/dnssec.md
     - guides/route53.md
     - guides/cloudflare.md
     - guides/external.md

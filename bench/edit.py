@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Final
@@ -43,7 +43,9 @@ def measure() -> Iterator[Measurement]:
         for records, standalone in processes.items():
             run_workload(standalone.kubeconfig, 1, records, 600.0)
         for operation in OPERATIONS:
-            medians_s = asyncio.run(_measure_sizes(processes, operation))
+            medians_s = dict(
+                zip(processes, asyncio.run(measure_latencies(list(processes.items()), operation)), strict=True)
+            )
             for records, median_s in medians_s.items():
                 yield Measurement(
                     f"{operation} request to DNS response, {records} RecordSets: median", 1000 * median_s, "ms"
@@ -53,20 +55,20 @@ def measure() -> Iterator[Measurement]:
             )
 
 
-async def _measure_sizes(processes: Mapping[int, StandaloneProcess], operation: str) -> dict[int, float]:
-    """Write to each zone once per interval. The zones take turns, so that other load affects them equally."""
-    latencies: dict[int, list[float]] = {records: [] for records in processes}
+async def measure_latencies(processes: Sequence[tuple[int, StandaloneProcess]], operation: str) -> list[float]:
+    """Return the median for each zone, given its size. The zones take turns, so that other load affects them equally."""
+    latencies: list[list[float]] = [[] for _ in processes]
     async with AsyncExitStack() as stack:
-        clients = [await stack.enter_async_context(connect(each.kubeconfig)) for each in processes.values()]
+        clients = [await stack.enter_async_context(connect(each.kubeconfig)) for _, each in processes]
         for sample in range(SAMPLES):
-            for client, (records, standalone) in zip(clients, processes.items(), strict=True):
+            for client, (records, standalone), values in zip(clients, processes, latencies, strict=True):
                 record = records + sample if operation == "create" else sample * records // SAMPLES
                 started = time.monotonic()
                 address = await _write(client, operation, record)
                 _wait_for_answer(standalone.dns_port, f"host-{record}.{domain(0)}", address)
-                latencies[records].append(time.monotonic() - started)
-                await asyncio.sleep(INTERVAL_S / len(processes) - latencies[records][-1])
-    return {records: median(values) for records, values in latencies.items()}
+                values.append(time.monotonic() - started)
+                await asyncio.sleep(INTERVAL_S / len(processes) - values[-1])
+    return [median(values) for values in latencies]
 
 
 async def _write(client: Client, operation: str, record: int) -> str | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any, Final
@@ -16,6 +16,8 @@ import typer
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, run_with_client
 from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.api.group import (
+    DNSSEC_LABEL,
+    DNSSEC_NAMESPACE,
     GROUP,
     HOSTED_ZONES,
     NAMESPACES,
@@ -31,7 +33,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from kube.client import Client
-from kube.errors import NotFound, ResourceNotServed
+from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 
 Object = dict[str, Any]
@@ -85,7 +87,7 @@ def backup_command(
 ) -> None:
     """Save all DNS objects and their ownership to a file.
 
-    The backup covers all namespaces of a cluster or a running `dns-api up`. It contains provider credentials and has mode 600.
+    The backup covers all namespaces of a cluster or a running `dns-api up`. It contains credentials and DNSSEC keys, and has mode 600.
 
     Exit codes: 0 success; 1 the backup failed; 2 usage error.
     """
@@ -109,12 +111,34 @@ async def _backup(client: Client, file: Path) -> int:
             with suppress(NotFound):
                 secret = await client.get(SECRETS, namespace=key.namespace, name=name)
                 objects[SECRETS][ObjectKey.parse(secret)] = secret
+    objects[SECRETS] |= await _read_dnssec_keys(client, objects[ZONES].values())
     used = {key.namespace for found in objects.values() for key in found}
     objects[NAMESPACES] = {key: obj for key, obj in objects[NAMESPACES].items() if key.name in used}
     content = {ref.kind: list(found.values()) for ref, found in objects.items()}
     _write_private(file, orjson.dumps({"format": FORMAT, "objects": content}))
     typer.echo(f"saved {sum(map(len, content.values())):,} objects to {file}")
     return 0
+
+
+def dnssec_status(zone: Mapping[str, Any]) -> Object:
+    """Return a Zone's DNSSEC status, which is empty unless it is a signed hosted zone."""
+    data = zone.get("status", {}).get("provider", {}).get("data", {})
+    return dict(data.get("dnssec", {})) if zone["spec"]["provider"]["name"] == HOSTED_ZONES.group else {}
+
+
+async def _read_dnssec_keys(client: Client, zones: Iterable[Object]) -> dict[ObjectKey, Object]:
+    """List the key Secrets, including imported ones and those of deleted Zones."""
+    required = {
+        ObjectKey(*each["secret"].split("/")) for each in map(dnssec_status, zones) if "/" in each.get("secret", "")
+    }
+    found = {}
+    for namespace in {key.namespace for key in required} or {DNSSEC_NAMESPACE}:
+        with suppress(*(() if required else (Forbidden,))):
+            for secret in (await client.list(SECRETS, namespace=namespace, label_selector=DNSSEC_LABEL)).items:
+                found[ObjectKey.parse(secret)] = secret
+    for key in sorted(required - found.keys()):
+        typer.echo(f"warning: the DNSSEC keys in Secret {key} are missing; keep your earlier backups", err=True)
+    return found
 
 
 async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) -> Objects:

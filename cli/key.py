@@ -93,7 +93,7 @@ def create_command(
     spec: dict[str, Any] = {"names": names or ["*"], "types": [each.upper() for each in types or ("*",)]}
 
     async def create(client: Client) -> int:
-        zone_key, domain = await _find_zone(client, zone, key.namespace)
+        zone_key, domain = await find_zone(client, zone, key.namespace)
         if absolute := [each for each in spec["names"] if domain and f".{each}".endswith(f".{domain}")]:
             raise CommandError(f"--name must be relative to {domain}, with @ for the apex; got {absolute[0]}")
         host, port = address or (("", 0) if output is KeyFormat.NSUPDATE else await _find_server(client))
@@ -155,7 +155,7 @@ def delete_command(
     run_with_client(connection, delete)
 
 
-async def _find_zone(client: Client, text: str, default_namespace: str) -> tuple[ObjectKey, str]:
+async def find_zone(client: Client, text: str, default_namespace: str) -> tuple[ObjectKey, str]:
     """Return a Zone's key and, if the user can read the Zone, its domain."""
     namespace, _, name = text.lower().rstrip(".").rpartition("/")
     key = ObjectKey(namespace or default_namespace, name)

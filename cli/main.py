@@ -34,6 +34,7 @@ COMMANDS: Final = {
     "events": ("cli.objects.events", "List events."),
     "zone": ("cli.zone.command", "Import and export zone files."),
     "key": ("cli.key", "Manage keys for dynamic updates (RFC 2136)."),
+    "dnssec": ("cli.dnssec", "Inspect signed zones and manage their keys."),
     "check-zone": ("cli.check_zone", "Check a zone file for errors."),
     "query": ("cli.query", "Query a name server, or compare two servers."),
     "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),

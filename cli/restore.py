@@ -29,10 +29,12 @@ from cli.backup import (
 from controllers.api.endpoint import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
 from controllers.api.group import (
     CORE_FINALIZER,
+    DNSSEC_LABEL,
     GROUP,
     HOSTED_ZONES,
     LEASES,
     RECORD_SETS,
+    SECRETS,
     ZONE_CLASSES,
     ZONE_UNITS,
     ZONES,
@@ -175,11 +177,37 @@ def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
         ref = obj["spec"]["zoneRef"]
         zone = ObjectKey(ref.get("namespace") or key.namespace, ref["name"])
         generated = obj["metadata"].get("labels", {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
-        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not generated:
+        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not generated and not _is_dnssec(obj):
             yield key
 
 
+def _is_dnssec(obj: Object) -> bool:
+    return DNSSEC_LABEL in obj["metadata"].get("labels", ())
+
+
+def _without_live_ds(backup: Objects, live: Objects) -> Objects:
+    """Omit generated DS records. Keys are not rolled back, so an earlier DS record could make a zone fail validation.
+
+    They are restored only together with the zone that holds them and the snapshot that they refer to.
+    """
+    stale = set()
+    for key, obj in backup[RECORD_SETS].items():
+        if _is_dnssec(obj):
+            children = (ObjectKey(key.namespace, each["name"]) for each in obj["metadata"].get("ownerReferences", ()))
+            if not live[ZONE_UNITS].keys().isdisjoint([ObjectKey(**obj["spec"]["zoneRef"]), *children]):
+                stale.add(key)
+    units = {}
+    for key, unit in backup[ZONE_UNITS].items():
+        items = [item for item in unit["spec"].get("recordSets", ()) if _owner_of(item) not in stale]
+        units[key] = unit | {"spec": unit["spec"] | {"recordSets": items}}
+    return backup | {
+        ZONE_UNITS: units,
+        RECORD_SETS: {key: obj for key, obj in backup[RECORD_SETS].items() if key not in stale},
+    }
+
+
 async def _write_all(client: Client, backup: Objects, live: Objects) -> None:
+    backup = _without_live_ds(backup, live)
     pruned = set(_added_record_sets(backup, live))
     backup = backup | {ZONE_UNITS: dict(_merge_units(backup, live, pruned))}
     uids: dict[str, str] = {}
@@ -228,6 +256,9 @@ async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str
         elif written := ref in REPLACED:
             reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
             obj = await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]})
+        elif ref == SECRETS and _is_dnssec(saved):  # Repair damaged private keys, but keep the newer state.
+            pems = {entry: text for entry, text in saved.get("data", {}).items() if entry.endswith(".pem")}
+            obj = await client.update(ref, obj | {"data": saved.get("data", {}) | obj.get("data", {}) | pems})
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
     if written and ref == ZONE_UNITS:
         await client.update(ref, obj | {"status": saved["status"]}, subresource="status")
@@ -256,7 +287,7 @@ def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Ob
         metadata["ownerReferences"] = owners
     obj: Object = _without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
     spec = obj.get("spec", {})
-    if ref == HOSTED_ZONES and "serial" in spec:
+    if ref == HOSTED_ZONES and "serial" in spec and "soaSignatures" not in spec:  # Only the manager can sign a serial.
         obj["spec"] = spec | {"serial": next_serial(spec["serial"], int(time.time()) + spec.get("serialOffset", 0))}
     elif ref == RECORD_WITHDRAWAL_WAIVERS and spec["claimRef"]["uid"] in uids:
         obj["spec"] = spec | {"claimRef": spec["claimRef"] | {"uid": uids[spec["claimRef"]["uid"]]}}

@@ -40,6 +40,7 @@ class ManagerFeatures:
     providers: frozenset[str]
     conversion_providers: frozenset[str]
     sources: frozenset[str]
+    dnssec_namespace: str = ""
 
 
 def manager_permissions(features: ManagerFeatures, namespace: str) -> frozenset[Permission]:
@@ -53,11 +54,18 @@ def manager_permissions(features: ManagerFeatures, namespace: str) -> frozenset[
     for source in SOURCES:
         if source.name in features.sources:
             required.update(source_permissions(source))
+    if features.dnssec_namespace:
+        required |= dnssec_permissions(features.dnssec_namespace)
     if features.conversion_providers:  # The chart binds the built-in extension-apiserver-authentication-reader Role.
         required |= allow(CONFIG_MAPS, READ_VERBS, namespace=AUTH_CONFIG_NAMESPACE, name=AUTH_CONFIG_NAME)
     return frozenset(
         replace(rule, namespace=namespace) if rule.namespace == OWN_NAMESPACE else rule for rule in required
     )
+
+
+def dnssec_permissions(namespace: str) -> frozenset[Permission]:
+    """Return the manager's permissions in the namespace that holds DNSSEC keys."""
+    return allow(SECRETS, (*WATCH_VERBS, "create", "update", "delete"), namespace=namespace)
 
 
 def server_permissions(namespace: str = "") -> frozenset[Permission]:

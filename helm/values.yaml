@@ -18,6 +18,13 @@ providers:
   hosted:
     # Serve zones from the built-in name servers. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false
+    dnssec:
+      # Let the manager store DNSSEC keys. A ZoneClass can then enable signing.
+      enabled: false
+      # Dedicated namespace for the keys. The manager can read and write every Secret in it.
+      namespace: dns-api-keys
+      # Create that namespace. Uninstalling the chart does not delete it.
+      createNamespace: true
     server:
       # Serve only the zones in this namespace. If empty, serve all namespaces.
       watchNamespace: ""

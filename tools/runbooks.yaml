@@ -58,8 +58,8 @@ ExternalResourceMismatch:
   meaning: The zone or records to adopt exist at the provider but do not match the spec.
   action: Correct the fields named in the message, either in the spec or at the provider. Nothing was overwritten.
 ExternalResourceNotFound:
-  meaning: The zone or records to adopt do not exist at the provider.
-  action: Check the ID in `spec.adoption` and the identity's account.
+  meaning: The zone or records to adopt do not exist at the provider, or a hosted zone's DNSSEC keys are unavailable.
+  action: Check the ID in `spec.adoption` and the identity's account. For DNSSEC, see [Recover from a lost key](guides/dnssec.md#recover-from-a-lost-key).
 HostnamesNotResolved:
   meaning: Several of the endpoint's hostnames failed for different reasons.
   action: Read `status.hostnames[].conditions` in `kubectl get endpointrecordset NAME -o yaml`.

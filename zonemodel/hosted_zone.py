@@ -9,10 +9,11 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
-from pydantic import Field
+from pydantic import Field, WithJsonSchema, WrapValidator
 
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
+from zonemodel.records.model import ATOMIC_LIST
 
 GROUP: Final = "hosted.dns.appthrust.io"
 VERSION: Final = "v1alpha1"
@@ -105,12 +106,29 @@ class Transfer(Model):
     ] = ()
 
 
+SIGNER_TYPES: Final = {
+    name: RecordType.parse(name) or RecordType.unlisted(name)
+    for name in ("DNSKEY", "CDS", "CDNSKEY", "RRSIG", "NSEC", "NSEC3", "NSEC3PARAM")
+}
+"""The types that DNSSEC signing generates."""
+
+
 class HostedRecordSet(RecordBodies):
     """A record set in a hosted zone."""
 
     name: Annotated[str, Field(description="Name relative to the zone, such as www, *.apps, or @ for the apex.")]
-    type: Annotated[RecordType, Field(description="Record type.")]
+    type: Annotated[
+        RecordType,
+        WrapValidator(lambda value, parse: SIGNER_TYPES.get(str(value)) or parse(value)),
+        WithJsonSchema({"type": "string", "maxLength": 16, "pattern": "^[A-Z][A-Z0-9]*$"}),
+        Field(description="Record type."),
+    ]
     ttl: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds.")]
+    wire: Annotated[
+        tuple[str, ...] | None,
+        Field(description="Generated DNSSEC records as base64 RDATA, instead of a body."),
+        ATOMIC_LIST,
+    ] = None
 
 
 RecordSets = Annotated[
@@ -150,6 +168,13 @@ class HostedZoneSpec(Model):
             le=2**32 - 1,
             description="How far the serial was ahead of Unix time when it last jumped. Used to advance it after a restore.",
         ),
+    ] = None
+    soa_signatures: Annotated[
+        tuple[str, ...] | None,
+        Field(
+            description="RRSIG records of the SOA as base64 RDATA. Like the serial, they are not part of the digest."
+        ),
+        ATOMIC_LIST,
     ] = None
     soa: Annotated[SOA | None, Field(description="Start of authority values of the zone.")] = None
     name_servers: Annotated[

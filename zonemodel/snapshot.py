@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import hashlib
+from base64 import b64decode
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
-from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, Transfer
+from zonemodel.hosted_zone import SIGNER_TYPES, SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to, to_wire
+from zonemodel.rdtype import RRSIG
 from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields
 from zonemodel.rrset import RRset
 
@@ -151,12 +153,22 @@ def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
 
 def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
     """Convert a record set to wire format. Raises ValueError if its body is invalid or does not match its type."""
+    owner = to_wire(owner_fqdn(OwnerName(record_set.name), domain))
+    if record_set.wire and record_set.type in SIGNER_TYPES and not present_body_fields(record_set):
+        return RRset(owner, record_set.type.code, record_set.ttl, decode_wire(record_set.type.code, record_set.wire))
     field = body_field(record_set.type, record_set)
     if (present := present_body_fields(record_set)) != (field,):
         found = ", ".join(present) or "none"
         raise ValueError(f"{record_set.name} {record_set.type} must set only the field {field}, got {found}")
-    owner = to_wire(owner_fqdn(OwnerName(record_set.name), domain))
     return RRset(owner, record_set.type.code, record_set.ttl, encode_bodies(record_set))
+
+
+def decode_wire(code: int, texts: Iterable[str]) -> tuple[bytes, ...]:
+    """Decode generated DNSSEC records. Raises ValueError if one is not base64 or lacks its fixed fields."""
+    rdatas = tuple(sorted({b64decode(text, validate=True) for text in texts}))
+    if any(len(rdata) < (20 if code == RRSIG else 5) for rdata in rdatas):
+        raise ValueError(f"a record of type {code} is truncated")
+    return rdatas
 
 
 def apex_soa(snapshot: Snapshot) -> RRset:

@@ -18,7 +18,7 @@ from cli.doctor.installation import (
     check_webhook,
 )
 from cli.doctor.rbac import check_rbac
-from cli.doctor.zones import check_delegations, check_objects, check_servers
+from cli.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
 from cli.flags import OutputFormat, OutputFormatOption
 from cli.verify import SystemNamespaceOption
 from kube.client import Client
@@ -47,7 +47,7 @@ def doctor_command(
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Check API access, CRDs, Providers, webhooks, RBAC, the manager, objects, name servers and delegations.
+    """Check API access, CRDs, Providers, webhooks, RBAC, the manager, objects, name servers, delegations and DNSSEC.
 
     Exit codes: 0 no check failed; 1 at least one check failed; 2 usage error.
     """
@@ -79,6 +79,7 @@ def _build_checks(client: Client, namespace: str, system: str) -> dict[str, Chec
         "objects": lambda: check_objects(client),
         "servers": lambda: check_servers(client, system),
         "delegation": lambda: check_delegations(client),
+        "dnssec": lambda: check_dnssec(client),
     }
 
 

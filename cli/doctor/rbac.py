@@ -64,7 +64,7 @@ async def check_rbac(client: Client, namespace: str) -> AsyncIterator[Finding]:
     server = await _get_workload(client, namespace, "dns-api-server")
     if server is not None:
         async for finding in _check_service_account(
-            client, namespace, server, server_permissions(_served_namespace(server.args))
+            client, namespace, server, server_permissions(_flag_value(server.args, "--namespace="))
         ):
             yield finding
 
@@ -82,14 +82,15 @@ def parse_manager_flags(args: Sequence[str]) -> ManagerFeatures:
     return ManagerFeatures(
         providers=providers,
         conversion_providers=converting,
+        dnssec_namespace=_flag_value(args, "--hosted-dnssec-namespace="),
         sources=frozenset(
             source.name for source in SOURCES if read_bool_flag(args, f"{source.name}-source-enabled", source.enabled)
         ),
     )
 
 
-def _served_namespace(args: Sequence[str]) -> str:
-    return next((each.removeprefix("--namespace=") for each in args if each.startswith("--namespace=")), "")
+def _flag_value(args: Sequence[str], prefix: str) -> str:
+    return next((each.removeprefix(prefix) for each in args if each.startswith(prefix)), "")
 
 
 async def _get_workload(client: Client, namespace: str, name: str) -> Workload | None:

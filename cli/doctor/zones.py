@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence, Set
+from datetime import datetime, timedelta
 from typing import Any, Final
 
 import dns.asyncquery
@@ -14,9 +15,10 @@ import dns.rdatatype
 
 from cli.api.conditions import pending_reasons
 from cli.api.installation import installed_name
+from cli.backup import dnssec_status
 from cli.doctor.finding import CheckResult, Finding, failed, from_api_error, ok, skipped, warning
 from cli.verify import SERVER_SERVICE, list_ready_servers
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
@@ -26,7 +28,9 @@ from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
 from kube.text import pluralize
+from kube.timestamp import utc_now
 from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.name import ancestors
 
 TIMEOUT_S: Final = 3.0
 MAX_REPORTED_OBJECTS: Final = 50
@@ -71,6 +75,49 @@ async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding
     for server in servers:
         for address in server.addresses:
             yield await _check_server(dns_client, server, address, [each["spec"]["domainName"] for each in zones])
+
+
+async def check_dnssec(client: Client) -> AsyncIterator[Finding]:
+    """Check the keys, signatures and DS records of signed Zones, and the delegations of their hosted children."""
+    zones = (await client.list(ZONES)).items
+    hosted = {each["spec"]["domainName"]: each for each in zones if _is_programmed_hosted_zone(each)}
+    cuts = None
+    for zone in filter(dnssec_status, zones):
+        yield evaluate_dnssec(_name(zone), dnssec_status(zone), utc_now())
+    for domain, zone in hosted.items():
+        parent = next((name for name in ancestors(domain) if name in hosted), None)
+        if parent is None or not dnssec_status(hosted[parent]):
+            continue
+        if cuts is None:
+            specs = [unit["spec"] for unit in (await client.list(ZONE_UNITS)).items]
+            cuts = {
+                (spec["zone"]["domainName"], item["name"])
+                for spec in specs
+                for item in spec.get("recordSets", ())
+                if item["type"] == "NS"
+            }
+        name = domain.removesuffix(f".{parent}")
+        if cuts.isdisjoint((parent, each) for each in (name, *ancestors(name))):
+            remedy = f"create an NS RecordSet for {name} in Zone {_name(hosted[parent])}"
+            yield failed("dnssec", _name(zone), f"the signed zone {parent} does not delegate it", remedy)
+
+
+def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
+    """Evaluate a Zone's DNSSEC status."""
+    phase, expiry = status["phase"], status.get("signaturesExpire")
+    if phase == "Error":
+        return failed("dnssec", name, "signing needs attention", status["nextAction"])
+    if expiry and (left := datetime.fromisoformat(expiry) - now) < timedelta(days=7):
+        report = warning if left > timedelta() else failed
+        return report(
+            "dnssec",
+            name,
+            f"signatures are valid only until {expiry}",
+            "check the manager and dnssec.signatureValidity",
+        )
+    if phase in ("WaitingForDS", "Disabling"):
+        return warning("dnssec", name, "waiting for the parent zone", status["nextAction"])
+    return ok("dnssec", name, f"{phase}; signatures are valid until {expiry}")
 
 
 async def check_delegations(client: Client) -> AsyncIterator[Finding]:

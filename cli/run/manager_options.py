@@ -77,7 +77,10 @@ def _enable_providers(values: Mapping[str, Any], namespace: str) -> tuple[Enable
             provider_name=values.get(f"{registration.name}_provider_name", registration.binding.provider_name),
             provider_version=values.get(f"{registration.name}_provider_version", registration.binding.provider_version),
         )
-        settings = {one.name: values.get(f"{registration.name}_{one.name}", one.default) for one in registration.flags}
+        settings = {
+            one.name: values.get(f"{registration.name}_{one.name}", one.up_value or one.default)
+            for one in registration.flags
+        }
         try:
             enabled.append(
                 registration.enable(

@@ -163,7 +163,9 @@ class _Importer:
         if self._same_provider and source.zone_id:
             zone_manifests[-1]["spec"]["adoption"] = {self._provider.zone_adoption_key: source.zone_id}
         if any(each.rdtype == rdtype.RRSIG for each in source.rrsets):
-            self._warnings.append("signatures are not imported; remove the parent's DS records before you switch")
+            self._warnings.append(
+                "signatures are not imported; use `dns-api dnssec import`, or remove the parent's DS records before you switch"
+            )
         converted = [*map(self._convert_rrset, source.rrsets), *map(self._convert_alias, source.aliases)]
         importable = self._drop_conflicts([each for each in converted if each], zone_manifests[-1])
         imported = importable[:limit]
@@ -186,7 +188,8 @@ class _Importer:
         owner, kind = self._source.relative(rrset.owner), RecordType.from_code(rrset.rdtype)
         if owner == APEX and rrset.rdtype in (rdtype.SOA, rdtype.NS):
             return None
-        if kind is None:
+        is_key = owner == APEX and rrset.rdtype in (rdtype.DNSKEY, rdtype.CDS, rdtype.CDNSKEY)
+        if kind is None or (is_key and any(each.rdtype == rdtype.RRSIG for each in self._source.rrsets)):
             text = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rrset.rdtype))
             self._skip(owner, text, SkipReason.TYPE, "a RecordSet cannot declare obsolete or signer-generated records")
             return None

@@ -39,3 +39,8 @@ GO_ENDPOINT_FINALIZER: Final = f"endpoint.{GROUP}/generated-recordsets"
 RECONCILE_REQUEST: Final = f"{GROUP}/reconcile-request"
 DESCRIPTION: Final = f"{GROUP}/description"
 CONFIRM_CHANGE: Final = f"{GROUP}/confirm-change"
+
+DNSSEC_LABEL: Final = f"{GROUP}/dnssec"
+"""Marks the Secrets that hold DNSSEC keys, and generated DS RecordSets."""
+DNSSEC_NAMESPACE: Final = "dns-api-keys"
+"""The default namespace of those Secrets."""

@@ -33,6 +33,7 @@ from controllers.probe.answer import (
 )
 from controllers.probe.client import TIMEOUT_S, DnsClient
 from controllers.probe.round import UNRESOLVED, Server
+from zonemodel.name import Fqdn
 
 MAX_ADDRESSES: Final = 16
 """Maximum number of addresses queried per name server."""
@@ -357,6 +358,13 @@ class DelegationResolver:
             return delegated
         apex = ApexResolver(zone, self._client, self._address_resolver, self._timeout_s, self._port)
         return await apex.discover(delegated)
+
+    async def discover_parent(self, zone: str) -> tuple[str, tuple[Server, ...]]:
+        """Return the closest ancestor zone and its name servers, which are empty if it cannot be found."""
+        if (parent := await self._closest_parent(zone)) is None:
+            return "", ()
+        names = (ServerName(Fqdn(name)) for name in sorted(parent.names)[:MAX_SERVERS])
+        return parent.owner, (await self.resolve_configured(names)).servers
 
     async def _closest_parent(self, zone: str) -> NameServerSet | None:
         """Return the name servers of the closest ancestor zone."""

@@ -92,6 +92,8 @@ class ProviderFlag:
     default: FlagValue
     help: str
     manager_only: bool = False
+    up_value: str = ""
+    """Replaces the default of a `manager_only` flag in `dns-api up`."""
 
 
 @dataclass(frozen=True, slots=True)

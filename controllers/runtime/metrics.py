@@ -109,6 +109,10 @@ UNPROGRAMMED_SECONDS: Final = Gauge(
     "Longest time in seconds that a current object has been waiting to be Programmed.",
     ("kind", "reason"),
 )
+SIGNATURE_EXPIRY: Final = Gauge(
+    "dns_api_dnssec_signature_expiry_seconds", "Seconds until a zone's first published signature expires.", ("zone",)
+)
+DNSSEC_ERROR: Final = Gauge("dns_api_dnssec_error", "Whether a zone's DNSSEC phase is Error.", ("zone",))
 
 SUCCESS_CODE: Final = "ok"
 

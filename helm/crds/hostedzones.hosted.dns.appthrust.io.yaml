@@ -70,6 +70,12 @@ spec:
                 description: How far the serial was ahead of Unix time when it last jumped. Used to advance it after a restore.
                 minimum: 0
                 maximum: 4294967295
+              soaSignatures:
+                type: array
+                description: RRSIG records of the SOA as base64 RDATA. Like the serial, they are not part of the digest.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: string
               soa:
                 type: object
                 description: Start of authority values of the zone.
@@ -575,12 +581,18 @@ spec:
                       type: string
                       description: Record type.
                       maxLength: 16
-                      pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
+                      pattern: ^[A-Z][A-Z0-9]*$
                     ttl:
                       type: integer
                       description: TTL in seconds.
                       minimum: 0
                       maximum: 2147483647
+                    wire:
+                      type: array
+                      description: Generated DNSSEC records as base64 RDATA, instead of a body.
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
               pages:
                 type: array
                 description: Pages that contain the record sets, if the zone is too large to store them inline.
@@ -994,12 +1006,18 @@ spec:
                           type: string
                           description: Record type.
                           maxLength: 16
-                          pattern: ^(A|AAAA|TXT|CNAME|MX|CAA|NS|SRV|PTR|HTTPS|SVCB|DS|TLSA|SSHFP|NAPTR|DNAME|A6|AFSDB|AMTRELAY|APL|AVC|BRID|CDNSKEY|CDS|CERT|CSYNC|DHCID|DLV|DNSKEY|DSYNC|EUI48|EUI64|GPOS|HHIT|HINFO|HIP|IPSECKEY|ISDN|KEY|KX|L32|L64|LOC|LP|MB|MG|MINFO|MR|NID|NINFO|NSAP|NULL|OPENPGPKEY|PX|RESINFO|RP|RT|SMIMEA|SPF|TA|URI|WALLET|WKS|X25|TYPE[1-9][0-9]{0,4})$
+                          pattern: ^[A-Z][A-Z0-9]*$
                         ttl:
                           type: integer
                           description: TTL in seconds.
                           minimum: 0
                           maximum: 2147483647
+                        wire:
+                          type: array
+                          description: Generated DNSSEC records as base64 RDATA, instead of a body.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
           status:
             type: object
             description: Observed state of the HostedZone. Written by controllers.

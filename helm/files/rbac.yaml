@@ -610,6 +610,17 @@ updateGateway:
     verbs:
     - get
     - update
+dnssec:
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  verbs:
+  - create
+  - delete
+  - list
+  - update
+  - watch
 server:
 - apiGroups:
   - hosted.dns.appthrust.io

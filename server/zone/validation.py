@@ -60,7 +60,7 @@ def _find_errors(index: ZoneIndex, sets: Mapping[WireName, RRsetsByType]) -> Ite
 def _check_cname_exclusive(_index: ZoneIndex, owner: WireName, rrsets: RRsetsByType) -> str | None:
     if rdtype.CNAME not in rrsets:
         return None
-    others = sorted(rrsets.keys() - _ALLOWED_WITH_CNAME)
+    others = sorted(rrsets.keys() - _ALLOWED_WITH_CNAME - {rdtype.NSEC3})  # A name can equal the hash of another.
     if not others:
         return None
     return f"{format_name(owner)} cannot have both CNAME and {format_type(others[0])} records (RFC 2181 section 10.1)"

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 
-from controllers.api.group import API_VERSION, ENDPOINT_SLICES, NAMESPACES
+from controllers.api.group import API_VERSION, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
 from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
@@ -71,7 +71,8 @@ async def install(client: Client) -> None:
         else:
             rest.append(manifest)
     await _wait_until_established(client)
-    await _ensure_namespace(client)
+    for name in (SYSTEM_NAMESPACE, DNSSEC_NAMESPACE):
+        await _ensure_namespace(client, name)
     for manifest in rest:
         ref = await discovery.resolve_kind(manifest["apiVersion"], manifest["kind"])
         await client.apply(ref, dict(manifest), manager=FIELD_MANAGER, force=True)
@@ -83,11 +84,11 @@ async def publish_server_endpoint(client: Client, address: str, port: int) -> No
     await client.apply(ENDPOINT_SLICES, slice_, manager=FIELD_MANAGER, force=True)
 
 
-async def _ensure_namespace(client: Client) -> None:
+async def _ensure_namespace(client: Client, name: str) -> None:
     namespace = {
         "apiVersion": NAMESPACES.api_version,
         "kind": NAMESPACES.kind,
-        "metadata": {"name": SYSTEM_NAMESPACE},
+        "metadata": {"name": name},
     }
     await client.apply(NAMESPACES, namespace, manager=FIELD_MANAGER, force=True)
 

@@ -105,6 +105,7 @@ def test_requests_map_to_kubernetes_rbac_permissions(method: str, target: str, n
 def test_alerts_and_panels_use_existing_labels(scraped: Vector) -> None:
     labels: dict[str, set[str]] = {
         **ERROR_METRICS,
+        **{f"dns_api_dnssec_{name}": {"zone"} for name in ("error", "signature_expiry_seconds")},  # only if signed
         "aggregator_unavailable_apiservice": {"name"},
     }  # from kube-apiserver
     for each in scraped:

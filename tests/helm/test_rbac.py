@@ -77,6 +77,16 @@ def test_only_cloudflare_reads_secrets() -> None:
     assert verbs(*only_providers("route53", "external", "hosted")) == set()
 
 
+def test_dnssec_adds_only_manager_access_to_secrets_in_the_key_namespace() -> None:
+    hosted = only_providers("hosted")
+    signing = (*hosted, "providers.hosted.dnssec.enabled=true")
+    added = permissions("dns-api-manager", *signing) - permissions("dns-api-manager", *hosted)
+    assert added == {
+        Permission("", "secrets", verb, "dns-api-keys") for verb in ("list", "watch", "create", "update", "delete")
+    }
+    assert permissions("dns-api-server", *signing) == permissions("dns-api-server", *hosted)
+
+
 def test_manager_cannot_write_hosted_zone_status() -> None:
     everything = permissions("dns-api-manager", *CASES["everything"])
     assert not any(each.resource == "hostedzones/status" for each in everything)

@@ -114,9 +114,14 @@ class RecordType(StrEnum):
         code = int(value.removeprefix("TYPE"))
         if code >= 0xFFFF or code in _FORBIDDEN_CODES or code in _NAMED_TYPES:
             return None
-        member = str.__new__(cls, value)
-        member._name_ = member._value_ = value
-        return cls._value2member_map_.setdefault(value, member)
+        return cls._value2member_map_.setdefault(value, cls.unlisted(value))
+
+    @classmethod
+    def unlisted(cls, name: str) -> RecordType:
+        """Create a type that parsing and iteration do not return."""
+        member = str.__new__(cls, name)
+        member._name_ = member._value_ = name
+        return member
 
     @classmethod
     def __get_pydantic_json_schema__(cls, *_: object) -> dict[str, Any]:

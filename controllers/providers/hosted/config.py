@@ -46,3 +46,5 @@ class HostedConfig:
     server_service: str = SERVER_SERVICE
     binding: ProviderBinding = BINDING
     intervals: Intervals = field(default_factory=Intervals)
+    dnssec_namespace: str = ""
+    """The namespace of the Secrets that hold DNSSEC keys. If empty, zones cannot be signed."""

@@ -36,6 +36,7 @@ from controllers.api.provider import (
     payload_schema,
 )
 from controllers.providers.hosted.config import BINDING, PROVIDER_NAME, PROVIDER_VERSION
+from controllers.providers.hosted.dnssec.status import DnssecStatus
 from controllers.providers.hosted.parameters import Parameters, Payload
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
@@ -82,9 +83,10 @@ class ZoneData(Model):
     """Observed state of a hosted zone."""
 
     hosted_zone: Annotated[
-        str,
+        str | None,
         Field(description="Name of the HostedZone, in the Zone's namespace, that contains the published snapshot."),
-    ]
+    ] = None
+    dnssec: Annotated[DnssecStatus | None, Field(description="Signing state. Absent if the zone is unsigned.")] = None
 
 
 class AliasTarget(Payload):

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, Literal
 
 import orjson
 from pydantic import ConfigDict, Field, ValidationError
@@ -37,6 +37,7 @@ ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:[a-z0-9_./-]+)$"
 NOTIFY_PATTERN: Final = rf"^({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT})$"
 
 
+DAY_S: Final = 86400
 DEFAULT_MAILBOX: Final = "hostmaster"
 DEFAULT_NEGATIVE_TTL_S: Final = 300
 
@@ -117,6 +118,53 @@ class SOAParameter(Payload, SOATimers):
     ] = None
 
 
+class DnssecPolicy(Payload):
+    """DNSSEC signing and key rollover."""
+
+    enabled: Annotated[
+        bool,
+        Field(description="Sign the zones. Disabling takes effect after the parent's DS records are gone."),
+    ] = False
+    algorithm: Annotated[
+        Literal["ECDSAP256SHA256", "ED25519"] | None,
+        Field(description="Signing algorithm. Defaults to that of the existing keys, or else to ECDSAP256SHA256."),
+    ] = None
+    nsec3: Annotated[bool, Field(description="Use NSEC3 with the parameters of RFC 9276 instead of NSEC.")] = False
+    zsk_lifetime: Annotated[
+        int, Field(ge=0, le=MAX_TTL_S, description="Seconds between ZSK rollovers. 0 disables scheduled rollovers.")
+    ] = 90 * DAY_S
+    ksk_lifetime: Annotated[
+        int, Field(ge=0, le=MAX_TTL_S, description="Seconds between KSK rollovers. 0 disables scheduled rollovers.")
+    ] = 365 * DAY_S
+    signature_validity: Annotated[
+        int,
+        Field(
+            ge=20,
+            le=365 * DAY_S,
+            description="Seconds that a signature is valid. It is renewed when half of this remains.",
+        ),
+    ] = 30 * DAY_S
+    propagation_delay: Annotated[
+        int | None,
+        Field(
+            ge=0,
+            le=MAX_TTL_S,
+            description="Seconds added to each rollover step. Defaults to 300, plus soa.refresh if transfers are allowed.",
+        ),
+    ] = None
+    parent_check_interval: Annotated[
+        int, Field(ge=1, le=DAY_S, description="Seconds between DS queries while a step waits for the parent zone.")
+    ] = 60
+    parent_servers: Annotated[
+        tuple[str, ...],
+        Field(
+            max_length=32,
+            description="All authoritative servers of the parent zone. By default, they are found through the resolvers.",
+            json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
+        ),
+    ] = ()
+
+
 class Parameters(Payload):
     """Parameters of a hosted ZoneClass."""
 
@@ -147,7 +195,7 @@ class Parameters(Payload):
         tuple[str, ...],
         Field(
             max_length=8,
-            description="Recursive resolvers for alias targets, tried in order. Defaults to the manager's system resolvers.",
+            description="Resolvers for alias targets and parent zones, tried in order. Defaults to the manager's system resolvers.",
             json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
         ),
     ] = ()
@@ -155,6 +203,7 @@ class Parameters(Payload):
         int,
         Field(ge=1, le=1000, description="How many live name servers must serve a change before it is Programmed."),
     ] = 1
+    dnssec: Annotated[DnssecPolicy, Field(description="DNSSEC signing and key rollover.")] = DnssecPolicy()
     unknown_ttl: UnknownTTL = DEFAULT_UNKNOWN_TTL_S
 
 
@@ -223,6 +272,7 @@ NOTIFY_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION} with an optional port, such 
 
 _WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})\Z")
 _TYPE_DESCRIPTIONS: Final = {
+    "bool_type": "true or false",
     "int_type": "an integer",
     "int_from_float": "an integer",
     "string_type": "a string",
@@ -245,6 +295,12 @@ def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[Fi
 def _validate(parameters: Parameters) -> Iterator[FieldError]:
     yield from _validate_name_servers(parameters)
     yield from _validate_soa(parameters)
+    yield from _validate_unique(
+        f"{PARAMETERS_PATH}.dnssec.parentServers",
+        parameters.dnssec.parent_servers,
+        NOTIFY_DESCRIPTION,
+        parse_address_port,
+    )
     yield from _validate_unique(
         f"{PARAMETERS_PATH}.resolvers", parameters.resolvers, NOTIFY_DESCRIPTION, parse_address_port
     )

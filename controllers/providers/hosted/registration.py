@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, closing
 from functools import partial
 from typing import Final
 
-from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
+from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.core.providercontract.conversion_queue import Converter
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.probe.address import DNS_PORT
@@ -15,6 +15,8 @@ from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
 from controllers.providers.hosted.config import BINDING, SERVER_SERVICE, HostedConfig
 from controllers.providers.hosted.contract import ENDPOINT, HOSTED_ZONE, provider_manifest
+from controllers.providers.hosted.dnssec.manager import KeyManager
+from controllers.providers.hosted.dnssec.parent import ParentMonitor
 from controllers.providers.hosted.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.hosted.zoneunit.controller import setup_zone_unit_controller
 from controllers.providers.hosted.zoneunit.view import HostedInformers
@@ -42,12 +44,14 @@ async def lead(
 ) -> AsyncIterator[RunningProvider]:
     """Set up the provider's controllers for one leadership term."""
     client, context = manager.client, manager.for_controllers(config.binding, converter)
+    dnssec = KeyManager(client, context, config.dnssec_namespace, ParentMonitor(client, NetworkDnsClient(), context))
     with closing(Watches()) as watches:
         controllers = (
             setup_zone_class_controller(client, context, watches),
-            *setup_zone_unit_controller(client, context, watches, informers, prober, config.intervals),
+            *setup_zone_unit_controller(client, context, watches, informers, prober, config.intervals, dnssec),
         )
-        yield RunningProvider(controllers, context.stored_classes.queue)
+        async with dnssec.running():
+            yield RunningProvider(controllers, context.stored_classes.queue)
 
 
 KINDS: Final = (ExtensionKind(HOSTED_ZONE, publishes_zone=True),)
@@ -66,7 +70,8 @@ def _attach(config: HostedConfig, context: ProviderContext) -> AttachedProvider:
 
 def _configure(options: ProviderOptions) -> EnabledProvider:
     service = str(options.flags.get("server_service", SERVER_SERVICE))
-    return enable_hosted(HostedConfig(options.namespace, service, options.binding))
+    keys = str(options.flags.get("dnssec_namespace", ""))
+    return enable_hosted(HostedConfig(options.namespace, service, options.binding, dnssec_namespace=keys))
 
 
 HOSTED: Final = ProviderRegistration(
@@ -86,6 +91,13 @@ HOSTED: Final = ProviderRegistration(
             SERVER_SERVICE,
             "Service whose ready endpoints are the name servers.",
             manager_only=True,
+        ),
+        ProviderFlag(
+            "dnssec_namespace",
+            "",
+            "Dedicated namespace for the Secrets that hold DNSSEC keys. Required to sign zones.",
+            manager_only=True,
+            up_value=DNSSEC_NAMESPACE,
         ),
     ),
     enabled=False,

@@ -100,3 +100,21 @@
     annotations:
       summary: The manager cannot list or watch {{ $labels.resource }}.
       description: Check the manager logs. The API server may be unavailable, or the ServiceAccount may lack an RBAC permission.
+  - alert: DnsApiDnssecError
+    expr: max by (zone) (dns_api_dnssec_error) > 0
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: Zone {{ $labels.zone }} has a DNSSEC error, such as a missing key or a wrong DS record.
+      description: Run `dns-api dnssec status -A` and follow the next action. A zone with a missing key accepts no changes.
+  - alert: DnsApiSignaturesExpiring
+    expr: min by (zone) (dns_api_dnssec_signature_expiry_seconds) < 604800
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: The signatures of Zone {{ $labels.zone }} expire in less than seven days.
+      description: >-
+        Check the Zone's conditions for the reason that it is not published. If you cannot fix it in time, remove the DS records
+        from the parent, because validating resolvers reject expired signatures.

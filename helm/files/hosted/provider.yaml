@@ -123,7 +123,8 @@ spec:
                       pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
               resolvers:
                 type: array
-                description: Recursive resolvers for alias targets, tried in order. Defaults to the manager's system resolvers.
+                description: Recursive resolvers for alias targets and parent zones, tried in order. Defaults to the manager's
+                  system resolvers.
                 maxItems: 8
                 x-kubernetes-list-type: set
                 items:
@@ -136,6 +137,62 @@ spec:
                 default: 1
                 minimum: 1
                 maximum: 1000
+              dnssec:
+                type: object
+                description: DNSSEC signing and key rollover.
+                properties:
+                  enabled:
+                    type: boolean
+                    description: Sign the zones. Disabling takes effect after the parent's DS records are gone.
+                    default: false
+                  algorithm:
+                    type: string
+                    description: Signing algorithm. Defaults to that of the existing keys, or else to ECDSAP256SHA256.
+                    enum:
+                    - ECDSAP256SHA256
+                    - ED25519
+                  nsec3:
+                    type: boolean
+                    description: Use NSEC3 with the parameters of RFC 9276 instead of NSEC.
+                    default: false
+                  zskLifetime:
+                    type: integer
+                    description: Seconds between ZSK rollovers. 0 disables scheduled rollovers.
+                    default: 7776000
+                    minimum: 0
+                    maximum: 2147483647
+                  kskLifetime:
+                    type: integer
+                    description: Seconds between KSK rollovers. 0 disables scheduled rollovers.
+                    default: 31536000
+                    minimum: 0
+                    maximum: 2147483647
+                  signatureValidity:
+                    type: integer
+                    description: Seconds that a signature is valid. It is renewed when half of this remains.
+                    default: 2592000
+                    minimum: 20
+                    maximum: 31536000
+                  propagationDelay:
+                    type: integer
+                    description: Seconds added to each rollover step. Defaults to 300, plus soa.refresh if transfers are allowed.
+                    minimum: 0
+                    maximum: 2147483647
+                  parentCheckInterval:
+                    type: integer
+                    description: Seconds between DS queries while a step waits for the parent zone.
+                    default: 60
+                    minimum: 1
+                    maximum: 86400
+                  parentServers:
+                    type: array
+                    description: All authoritative servers of the parent zone. By default, they are found through the resolvers.
+                    maxItems: 32
+                    x-kubernetes-list-type: set
+                    items:
+                      type: string
+                      description: An IP address with an optional port (default 53).
+                      pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
               unknownTTL:
                 type: integer
                 description: TTL in seconds that a RecordWithdrawal assumes for records that dns-api did not see. Defaults
@@ -154,12 +211,82 @@ spec:
           openAPIV3Schema:
             type: object
             description: Observed state of a hosted zone.
-            required:
-            - hostedZone
             properties:
               hostedZone:
                 type: string
                 description: Name of the HostedZone, in the Zone's namespace, that contains the published snapshot.
+              dnssec:
+                type: object
+                description: Signing state. Absent if the zone is unsigned.
+                required:
+                - phase
+                - nextAction
+                - secret
+                properties:
+                  phase:
+                    type: string
+                    description: Summary of the state.
+                    enum:
+                    - Signing
+                    - WaitingForDS
+                    - Secure
+                    - RollingOver
+                    - Disabling
+                    - Error
+                  ds:
+                    type: array
+                    description: DS records that the parent zone should have. Empty until it is safe to add them.
+                    items:
+                      type: string
+                      description: Key tag, algorithm, digest type and digest.
+                  keys:
+                    type: array
+                    description: Published keys, oldest first.
+                    items:
+                      type: object
+                      description: A key in the zone's DNSKEY set.
+                      required:
+                      - tag
+                      - role
+                      - algorithm
+                      - state
+                      - created
+                      properties:
+                        tag:
+                          type: integer
+                          description: Key tag.
+                        role:
+                          type: string
+                          description: A KSK signs the DNSKEY set, and a ZSK signs the other records.
+                          enum:
+                          - KSK
+                          - ZSK
+                        algorithm:
+                          type: string
+                          description: Signing algorithm.
+                        state:
+                          type: string
+                          description: Position of the key in its life cycle.
+                          enum:
+                          - Published
+                          - Ready
+                          - Active
+                          - Retired
+                        created:
+                          type: string
+                          description: When the key was generated or imported (RFC 3339).
+                  nextAction:
+                    type: string
+                    description: What the operator or the controller does next.
+                  nextActionTime:
+                    type: string
+                    description: Earliest time of that action (RFC 3339).
+                  signaturesExpire:
+                    type: string
+                    description: When the first signature expires (RFC 3339).
+                  secret:
+                    type: string
+                    description: Namespace and name of the Secret that holds the keys.
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || (self.spec.type in [''A'', ''AAAA''] && !(has(self.spec.a)

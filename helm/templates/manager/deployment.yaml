@@ -18,6 +18,9 @@
 {{- if ne (include "dns-api.fullname" .) "dns-api" }}
 - --hosted-server-service={{ include "dns-api.fullname" $ }}-server
 {{- end }}
+{{- if (.Values.providers.hosted.dnssec).enabled }}
+- --hosted-dnssec-namespace={{ .Values.providers.hosted.dnssec.namespace }}
+{{- end }}
 {{- with .Values.endpoint.recordSetNamespace }}
 - --endpoint-recordset-namespace={{ . }}
 {{- end }}

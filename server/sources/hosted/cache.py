@@ -75,6 +75,7 @@ class SnapshotCache:
             domain_name=header.domain,
             serial=header.serial,
             soa=header.soa,
+            soa_signatures=header.soa_signatures,
             name_servers=header.name_servers,
             transfer=header.transfer,
             digest=content.digest,
@@ -133,7 +134,12 @@ class SnapshotCache:
         if spec.domain_name is None or spec.serial is None or spec.soa is None or spec.digest is None:
             raise ValueError("the manifest is incomplete")
         header = SnapshotHeader(
-            Fqdn(spec.domain_name), spec.serial, spec.soa, spec.name_servers, spec.transfer or Transfer()
+            Fqdn(spec.domain_name),
+            spec.serial,
+            spec.soa,
+            spec.name_servers,
+            spec.transfer or Transfer(),
+            spec.soa_signatures,
         )
         pages = {ref.digest: self._read_page(ref.digest) for ref in spec.pages}
         if header.digest_with(pages) != spec.digest:

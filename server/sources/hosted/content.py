@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from server.protocol.presentation import format_name, format_type
@@ -17,7 +17,7 @@ from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.snapshot import Snapshot, rrsets, snapshot_digest, to_rrset
+from zonemodel.snapshot import Snapshot, decode_wire, rrsets, snapshot_digest, to_rrset
 
 Line = bytes
 RRsetKey = tuple[WireName, int]
@@ -85,6 +85,14 @@ class SnapshotHeader:
     soa: SOA
     name_servers: tuple[NameServer, ...]
     transfer: Transfer
+    soa_signatures: tuple[str, ...] | None = None
+
+    def with_soa_signatures(self, rrset: RRset) -> RRset:
+        """Replace the SOA's signatures in the apex RRSIG set. Other RRsets are returned unchanged."""
+        if rrset.rdtype != rdtype.RRSIG or rrset.owner != to_wire(self.domain):
+            return rrset
+        others = (rdata for rdata in rrset.rdatas if int.from_bytes(rdata[:2]) != rdtype.SOA)
+        return replace(rrset, rdatas=tuple(sorted({*others, *decode_wire(rdtype.RRSIG, self.soa_signatures or ())})))
 
     def digest_with(self, page_digests: Iterable[str]) -> str:
         """Compute the snapshot digest from this header and the page digests."""
@@ -111,7 +119,7 @@ class SnapshotContent:
         """Convert the zone to wire format. Raises ValueError for an invalid or duplicate record set."""
         sets: dict[RRsetKey, RRset] = {}
         for line in (line for lines in self.pages.values() for line in lines):
-            _add_unique(sets, parse_line(line, self.header.domain))
+            _add_unique(sets, self.header.with_soa_signatures(parse_line(line, self.header.domain)))
         return ZoneData(to_wire(self.header.domain), tuple({**self.header.rrsets(), **sets}.values()))
 
 
@@ -158,6 +166,9 @@ def compute_changes(
         if key not in removed and get_rrset(key) != synthesized.get(key):
             raise _duplicate_error(rrset)
         _add_unique(upserted, rrset)
+    key = (soa.owner, rdtype.RRSIG)
+    if signatures := upserted.get(key, None if key in removed else get_rrset(key)):
+        upserted[key] = header.with_soa_signatures(signatures)
     restored = {key: synthesized[key] for key in removed - upserted.keys() if key in synthesized}
     return ZoneChanges(
         (soa, *upserted.values(), *restored.values()), tuple(removed - upserted.keys() - restored.keys())

@@ -108,7 +108,14 @@ def _decode_header(spec: HostedZoneSpec) -> SnapshotHeader:
         raise ValueError("a HostedZone manifest requires spec.domainName, spec.soa, spec.serial and spec.digest")
     if error := validate_domain_name(spec.domain_name):
         raise ValueError(f"spec.domainName {spec.domain_name!r} {error}")
-    return SnapshotHeader(Fqdn(spec.domain_name), spec.serial, spec.soa, spec.name_servers, spec.transfer or Transfer())
+    return SnapshotHeader(
+        Fqdn(spec.domain_name),
+        spec.serial,
+        spec.soa,
+        spec.name_servers,
+        spec.transfer or Transfer(),
+        spec.soa_signatures,
+    )
 
 
 def _record_sets(parent: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:

@@ -118,7 +118,7 @@ class SnapshotStore:
             to_wire(domain),
             synthesized,
             (page.text for page in content.pages.values()),
-            lambda line: parse_line(line, domain),
+            lambda line: content.header.with_soa_signatures(parse_line(line, domain)),
         ) or compile_zone(validate_zone(content.zone_data()))
         self._catalog.prepare(zone)
         return zone

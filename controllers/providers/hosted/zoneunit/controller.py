@@ -13,8 +13,9 @@ from controllers.probe.prober import Prober, ProbeScheduler
 from controllers.probe.round import Server
 from controllers.providers.hosted.alias.controller import AliasResolver
 from controllers.providers.hosted.config import Intervals
+from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
-from controllers.providers.hosted.zoneunit.publisher import HostedZoneWriter, PublishResult, SnapshotPublisher
+from controllers.providers.hosted.zoneunit.publisher import HostedZoneWriter, PublishResult, Signing, SnapshotPublisher
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSets, SnapshotHistory, ZoneCache
 from controllers.providers.hosted.zoneunit.status import build_item_results, build_zone_result, compute_rollout
 from controllers.providers.hosted.zoneunit.view import (
@@ -30,7 +31,7 @@ from controllers.providers.hosted.zoneunit.view import (
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
-from controllers.providers.shared.reporter import MAX_COOLDOWN_S, StatusReporter
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S, MIN_REQUEUE_S, StatusReporter
 from controllers.providers.shared.status import StatusDelay
 from controllers.runtime.controller import Channel, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
@@ -57,9 +58,11 @@ class ZoneUnitReconciler:
         intervals: Intervals,
         scheduler: ProbeScheduler,
         aliases: AliasResolver,
+        dnssec: KeyManager,
     ) -> None:
         self._kube = client
         self._aliases = aliases
+        self._dnssec = dnssec
         self._context = context
         self._informers = informers
         self._intervals = intervals
@@ -87,6 +90,7 @@ class ZoneUnitReconciler:
             case PublishAction.IGNORE:
                 self._caches.pop(key, None)
                 self._aliases.forget(key)
+                self._dnssec.forget(key)
                 self._withdrawals.forget(view)
                 self._reporter.forget_zone(key)
                 return None
@@ -104,7 +108,10 @@ class ZoneUnitReconciler:
             await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
         domain = Fqdn(main.spec.zone.domain_name)
         items = self._aliases.apply(view.key, domain, state.items.get_items(view.parts), decision.resolvers)
-        publication = await self._publish(view, main, decision, state, items)
+        keys = await self._dnssec.prepare(view, main, decision, state.history)
+        signing, items = (keys.signing, keys.reject_reserved(items)) if keys else (Signing(), items)
+        signed_before = signing.published
+        publication = await self._publish(view, main, decision, state, items, signing)
         history = state.history or SnapshotHistory()
         rollout = compute_rollout(view.live, publication.manifest, history, decision.min_ready_servers)
         if rollout.served_revision > state.served_revision:
@@ -120,6 +127,9 @@ class ZoneUnitReconciler:
             now_time = self._context.wall_clock()
             withdrawals = self._withdrawals.observe(view, main, published, previous, now_time)
             zone = replace(zone, withdrawals=withdrawals)
+            if keys:
+                data = {**(zone.data or {}), **self._dnssec.report(main, keys, publication.manifest)}
+                zone = replace(zone, data=data, programmed=signing.error or zone.programmed)
             await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
         page_due_s = await self._publisher.delete_unused_pages(
             view, publication.manifest, state, rollout.served_revision, now, self._intervals.page_retention_s
@@ -128,7 +138,10 @@ class ZoneUnitReconciler:
         history.compact(rollout.served_revision, view.pages)
         # Requeue deferred work even if its delay has already elapsed, because no event will trigger it.
         rejection_retry_s = self._intervals.rejection_retry_s if publication.blocked_reason is not None else None
-        waits_s = (publication.wait_s, report_after_s, page_due_s, rejection_retry_s)
+        keys_due_s = self._dnssec.wait_s(keys) if keys else None
+        if signing.published is not signed_before:  # After a restart, the servers have nothing new to report.
+            keys_due_s = MIN_REQUEUE_S
+        waits_s = (publication.wait_s, report_after_s, page_due_s, rejection_retry_s, keys_due_s)
         return self._reporter.requeue_after(view.key, self._intervals.resync_s, *waits_s)
 
     async def _publish(
@@ -138,17 +151,19 @@ class ZoneUnitReconciler:
         decision: PublishDecision,
         state: ZoneCache,
         items: tuple[DesiredRecordSets, ...],
+        signing: Signing,
     ) -> PublishResult:
         if decision.action is PublishAction.CONFLICT:
             await self._publisher.unpublish(view, state)
             return PublishResult(view.manifest, None, decision.programmed)
-        publication = await self._publisher.publish(view, main, decision, state, items)
+        publication = await self._publisher.publish(view, main, decision, state, items, signing)
         if publication.created:
             self._emit_event(main, CREATED, f"Published the first snapshot of {main.spec.zone.domain_name}.")
         return publication
 
     async def _finalize(self, view: HostedView) -> Requeue | None:
         """Delete the zone's HostedZones and remove the finalizer once they are gone."""
+        self._dnssec.forget(view.key)
         state = self._caches.setdefault(view.key, ZoneCache())
         if await self._publisher.unpublish(view, state):
             first = view.parts[0]
@@ -180,12 +195,13 @@ def setup_zone_unit_controller(
     informers: HostedInformers,
     prober: Prober,
     intervals: Intervals,
+    dnssec: KeyManager,
 ) -> tuple[Controller[ObjectKey], ...]:
     """Create the ZoneUnit controller with its DNS probe workers, and register its watches."""
     probed: Channel[ObjectKey] = Channel()
     scheduler = ProbeScheduler("hosted", prober.probe, probed.publish, context.now)
     aliases = AliasResolver(NetworkDnsClient(), probed.publish, context.now, intervals)
-    reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler, aliases)
+    reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler, aliases, dnssec)
     controller = Controller("hosted-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
     keys = KeyMapper(context, by_domain=True)
     watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
@@ -194,6 +210,8 @@ def setup_zone_unit_controller(
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)
     watches.watch(context.converted_classes, keys.zones_using_class, controller)
     watches.watch(probed, lambda zone: (zone,), controller)
+    watches.watch(dnssec.parents.checked, lambda zone: (zone,), controller)
+    watches.watch(dnssec.secrets, dnssec.zones_for_secret, controller)
     live: tuple[Server, ...] = ()
 
     def zones_for_endpoint_slice(_: Change[ServerSlice]) -> list[ObjectKey]:
@@ -210,4 +228,4 @@ def setup_zone_unit_controller(
     watches.on_delete(informers.hosted_zones, reconciler.forget_object)
     watches.watch(informers.hosted_zones, zones_for_hosted_zone, controller)
     watches.watch(informers.endpoint_slices, zones_for_endpoint_slice, controller)
-    return controller, *scheduler.controllers, aliases.controller
+    return controller, *scheduler.controllers, aliases.controller, dnssec.parents.controller

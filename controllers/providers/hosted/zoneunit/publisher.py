@@ -6,8 +6,8 @@ concurrent change raises Conflict.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
 
@@ -15,9 +15,10 @@ import orjson
 import structlog
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
-from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
+from controllers.api.group import GROUP, HOSTED_ZONES, ZONE_UNITS
 from controllers.api.patch import PatchOperation, resource_version_precondition
 from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import ZoneHeader, in_zone_name_servers, without_addresses
 from controllers.providers.hosted.zoneunit.dangling import reject_dangling_replacements
 from controllers.providers.hosted.zoneunit.snapshot import (
@@ -53,7 +54,8 @@ from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, ServerState, Source
 from zonemodel.name import Fqdn
-from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial
+from zonemodel.rrset import RRset
+from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial, rrsets
 
 MAX_SERIAL_LEAD_S: Final = 3600
 """A serial that is further ahead of the clock has jumped. A smaller lead comes from a burst of changes."""
@@ -156,9 +158,12 @@ class HostedZoneWriter:
         previous: ManifestObject | None,
         serial_offset: int | None,
         annotations: Mapping[str, str],
+        soa_signatures: Sequence[str] = (),
     ) -> ManifestObject:
         """Create the manifest or replace `previous`. The snapshot's pages must already exist."""
         spec = _build_spec(owner, layout, serial)
+        if soa_signatures:
+            spec["soaSignatures"] = soa_signatures
         if serial_offset is not None:
             spec["serialOffset"] = serial_offset
         if previous is None:
@@ -204,12 +209,12 @@ def _build_object(
     return {
         "apiVersion": HOSTED_ZONES.api_version,
         "kind": HOSTED_ZONES.kind,
-        "metadata": {"namespace": namespace, "name": name, "ownerReferences": [_owner_reference(owner)], **metadata},
+        "metadata": {"namespace": namespace, "name": name, "ownerReferences": [owner_reference(owner)], **metadata},
         "spec": spec,
     }
 
 
-def _owner_reference(owner: ZoneUnit) -> dict[str, Any]:
+def owner_reference(owner: ZoneUnit) -> dict[str, Any]:
     return {
         "apiVersion": ZONE_UNITS.api_version,
         "kind": ZONE_UNITS.kind,
@@ -247,12 +252,14 @@ def _build_replace_patch(previous: ManifestObject, owner: ZoneUnit, spec: Mappin
         operations.append({"op": "test", "path": "/spec/serial", "value": previous.spec.serial})
     operations.append({"op": "replace", "path": "/spec", "value": spec})
     if owner.meta.uid not in previous.meta.owner_uids:
-        operations.append({"op": "add", "path": "/metadata/ownerReferences", "value": [_owner_reference(owner)]})
+        operations.append({"op": "add", "path": "/metadata/ownerReferences", "value": [owner_reference(owner)]})
     return operations
 
 
 _log = structlog.get_logger(__name__)
 
+STATE_ANNOTATION: Final = f"{GROUP}/dnssec-state"
+EXPIRATION_ANNOTATION: Final = f"{GROUP}/signature-expiration"
 MAX_MESSAGE_CHARS: Final = 512
 UNKNOWN_BASE: Final = condition_false(
     Reason.RECONCILE_ERROR,
@@ -272,6 +279,33 @@ class PublishResult:
     blocked_reason: ConditionResult | None = None
     created: bool = False
     wait_s: float = 0.0
+
+
+@dataclass(slots=True)
+class Signing:
+    """How to sign a zone. The key manager sets `config`, `state` and `error`, and the publisher sets the rest."""
+
+    config: SigningConfig | None = None
+    state: str = ""
+    error: ConditionResult | None = None
+    signer: ZoneSigner | None = None
+    recovered: Iterable[RRset] = ()
+    published: tuple[SigningConfig | None, SnapshotHistory, int] | None = None
+
+    def revision_in(self, history: SnapshotHistory | None) -> int | None:
+        """Return the first revision that is known to be signed with `config`."""
+        config, source, revision = self.published or (None, None, None)
+        return revision if config == self.config and source is history else None
+
+    async def sign(self, header: ZoneHeader, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
+        signer, self.signer = self.signer, None  # A signer that fails halfway must not be used again.
+        if self.config is None or self.error:
+            return entries
+        if signer is None or (signer.header, signer.config) != (header, self.config):
+            signer = ZoneSigner(header, self.config, signer.rrsets() if signer else self.recovered)
+        signed = await signer.sign(entries, now_s)
+        self.signer, self.recovered = signer, ()
+        return signed
 
 
 class SnapshotPublisher:
@@ -297,9 +331,10 @@ class SnapshotPublisher:
         decision: PublishDecision,
         state: ZoneCache,
         items: tuple[DesiredRecordSets, ...],
+        signing: Signing,
     ) -> PublishResult:
         """Publish the zone as far as `decision` allows. Raises KubeError for retryable failures."""
-        history = await self._sync_history(view, decision, state, items)
+        history = await self._sync_history(view, decision, state, items, signing)
         frozen = decision.action is PublishAction.FREEZE
         hosts = in_zone_name_servers(decision.header) if decision.header is not None else frozenset()
         if state.has_cname_replacement(items):
@@ -309,15 +344,19 @@ class SnapshotPublisher:
         content = state.get_content(items, history.entries or {}, frozen, hosts)
         if decision.header is None:
             return PublishResult(view.manifest, content, decision.programmed)
+        if signing.error and (view.manifest is None or view.manifest.spec.soa_signatures):
+            return PublishResult(view.manifest, content, signing.error)
         # An alias that was published before the ZoneClass added a name server at its name takes precedence.
         aliases = {owner for owner in hosts if any(key in content.entries for key in aliasing_keys(owner))}
-        layout = self._build_layout(view, without_addresses(decision.header, aliases), content.entries, state)
+        header = without_addresses(decision.header, aliases)
+        entries = await signing.sign(header, content.entries, int(self._wall_clock().timestamp()))
+        layout = self._build_layout(view, header, entries, state)
         started = self._clock()
         wait_s = state.debouncer.wait_s(started)
         if wait_s and layout.digest != history.digest:
             return PublishResult(view.manifest, content, wait_s=wait_s)
         try:
-            manifest = await self._commit(view, main, layout, history)
+            manifest = await self._commit(view, main, replace(layout, entries=content.entries), history, signing)
         except (RetryableError, Conflict, AlreadyExists):
             raise
         except KubeError as error:
@@ -331,6 +370,8 @@ class SnapshotPublisher:
         if manifest is not view.manifest:
             state.debouncer.record_run(started, self._clock())
         state.layout = layout
+        if signing.signer and signing.revision_in(history) is None:
+            signing.published = signing.config, history, history.revision
         return PublishResult(manifest, content, created=view.manifest is None)
 
     async def unpublish(self, view: HostedView, state: ZoneCache) -> int:
@@ -374,13 +415,20 @@ class SnapshotPublisher:
         return min((state.unreferenced_since[page.meta.name] + retention_s - now for page in kept), default=None)
 
     async def _sync_history(
-        self, view: HostedView, decision: PublishDecision, state: ZoneCache, items: tuple[DesiredRecordSets, ...]
+        self,
+        view: HostedView,
+        decision: PublishDecision,
+        state: ZoneCache,
+        items: tuple[DesiredRecordSets, ...],
+        signing: Signing,
     ) -> SnapshotHistory:
         """Return the history, rebuilding it if it does not end with the published snapshot."""
         manifest, history = view.manifest, state.history
         if history is None or (manifest is not None and history.digest != manifest.spec.digest):
             history = (
-                SnapshotHistory() if manifest is None else await self._recover_history(view, manifest, decision, items)
+                SnapshotHistory()
+                if manifest is None
+                else await self._recover_history(view, manifest, decision, items, signing)
             )
             state.history, state.layout = history, None
         return history
@@ -391,6 +439,7 @@ class SnapshotPublisher:
         manifest: ManifestObject,
         decision: PublishDecision,
         items: tuple[DesiredRecordSets, ...],
+        signing: Signing,
     ) -> SnapshotHistory:
         spec = manifest.spec
         entries: SnapshotEntries | None = desired_entries(items)
@@ -398,9 +447,10 @@ class SnapshotPublisher:
         if (
             decision.header is None
             or entries is None
+            or spec.soa_signatures
             or self._compute_digest(view, decision.header, entries) != spec.digest
         ):
-            entries = await self._fetch_published_entries(view.key, spec)
+            entries = await self._fetch_published_entries(view.key, spec, signing)
         names = frozenset(ref.name for ref in spec.pages)
         return SnapshotHistory(
             digest=spec.digest or "",
@@ -410,7 +460,9 @@ class SnapshotPublisher:
             seen_generation=manifest.meta.generation,
         )
 
-    async def _fetch_published_entries(self, key: ObjectKey, expected: HostedZoneSpec) -> SnapshotEntries | None:
+    async def _fetch_published_entries(
+        self, key: ObjectKey, expected: HostedZoneSpec, signing: Signing
+    ) -> SnapshotEntries | None:
         """Fetch the published entries, or return None if incomplete. Raises Conflict if the snapshot changed."""
         try:
             spec = HostedZoneSpec.model_validate((await self._writer.fetch(key))["spec"])
@@ -432,7 +484,8 @@ class SnapshotPublisher:
             return None
         if not isinstance(snapshot, Snapshot):
             return None
-        entries = (SnapshotEntry.from_record(record) for record in snapshot.record_sets)
+        signing.recovered = rrsets(snapshot) if spec.soa_signatures else ()
+        entries = (SnapshotEntry.from_record(record) for record in snapshot.record_sets if not record.wire)
         return {entry.key: entry for entry in entries}
 
     def _build_layout(
@@ -445,9 +498,9 @@ class SnapshotPublisher:
         return build_layout(view.key.name, header, entries, _published_page_count(view), None).digest
 
     async def _commit(
-        self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout, history: SnapshotHistory
+        self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout, history: SnapshotHistory, signing: Signing
     ) -> ManifestObject:
-        existing = view.manifest
+        existing, signer = view.manifest, signing.signer
         await run_concurrently(
             self._create_page(view.key, main, page) for page in layout.pages if not self._page_exists(view, page)
         )
@@ -463,8 +516,8 @@ class SnapshotPublisher:
         domain = main.spec.zone.domain_name
         if discarded is not None:
             serial = self._serials.next(domain, discarded)
-        else:
-            serial = previous if same and previous is not None else self._serials.next(domain, previous)
+        else:  # A new SOA signature is a change that secondaries must transfer.
+            serial = previous if same and previous is not None and not signer else self._serials.next(domain, previous)
         minimum, previous_soa = layout.header.soa.min_serial, existing.spec.soa if existing else None
         # A minimum applies only once, because serials wrap around and would eventually fall behind it again.
         is_new = previous_soa is None or previous_soa.min_serial != minimum
@@ -474,7 +527,13 @@ class SnapshotPublisher:
         annotations = build_annotations(
             existing, history.entries, layout, self._wall_clock(), restored=discarded is not None
         )
-        manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset, annotations)
+        annotations = {
+            key: text for key, text in annotations.items() if key not in (STATE_ANNOTATION, EXPIRATION_ANNOTATION)
+        }
+        if signer:
+            annotations |= {STATE_ANNOTATION: signing.state, EXPIRATION_ANNOTATION: str(signer.expiration_s)}
+        signatures = signer.sign_soa(serial, int(self._wall_clock().timestamp())) if signer else ()
+        manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset, annotations, signatures)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
         history.uid, history.generation, history.serial = manifest.meta.uid, manifest.meta.generation, serial
         if not same:

@@ -109,12 +109,12 @@ NameServerHosts = frozenset[OwnerName]
 SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
 
 
-class _DerivedEntries(dict[RecordKey, SnapshotEntry]):
+class DerivedEntries(dict[RecordKey, SnapshotEntry]):
     """A modified copy of `parent` that knows which keys differ, so that comparing the two needs no scan."""
 
     def __init__(self, parent: SnapshotEntries, stale: set[RecordKey], updates: SnapshotEntries) -> None:
         super().__init__(parent)
-        self.parent = weakref.ref(parent) if isinstance(parent, _DerivedEntries) else lambda: None
+        self.parent = weakref.ref(parent) if isinstance(parent, DerivedEntries) else lambda: None
         self.changed = [key for key in stale.union(updates) if parent.get(key) != updates.get(key)]
         for key in self.changed:
             if key in updates:
@@ -423,7 +423,7 @@ def changed_keys(old: SnapshotEntries, new: SnapshotEntries) -> list[RecordKey]:
     """Return the record sets that were added, changed or removed."""
     if old is new:
         return []
-    if isinstance(new, _DerivedEntries) and new.parent() is old:
+    if isinstance(new, DerivedEntries) and new.parent() is old:
         return new.changed
     changed = [key for key, entry in new.items() if (before := old.get(key)) is not entry and before != entry]
     return changed + [key for key in old if key not in new]
@@ -463,7 +463,7 @@ class CachedContent:
         rebuilt = [item for items in selected for item in items]
         keys = {item.record_key for item in (*stale, *rebuilt)}
         keys.update(RecordKey(name, RecordType.CNAME) for name in self._uses_base)  # Kept for an unresolved alias.
-        entries = _DerivedEntries(old.entries, keys, new.entries)
+        entries = DerivedEntries(old.entries, keys, new.entries)
         self.content = SnapshotContent(
             entries if entries.changed else old.entries,
             tuple(self._merge_dispositions(parts, new, dirty)),

@@ -16,6 +16,7 @@ from controllers.probe.address import Address
 from controllers.probe.round import Server
 from controllers.providers.hosted.config import HostedConfig
 from controllers.providers.hosted.parameters import (
+    DnssecPolicy,
     ZoneHeader,
     build_header,
     evaluate_parameters,
@@ -210,6 +211,7 @@ class PublishDecision:
     resolvers: tuple[Address, ...] | None = None
     """Resolvers for alias targets. Empty selects the system resolvers, and None pauses resolution."""
     unknown_ttl_s: int = DEFAULT_UNKNOWN_TTL_S
+    dnssec: DnssecPolicy | None = None
 
 
 AgeKey = tuple[str, bool, ObjectKey]
@@ -262,6 +264,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         parameters.min_ready_servers,
         resolvers=tuple(map(parse_address_port, parameters.resolvers)),
         unknown_ttl_s=parameters.unknown_ttl,
+        dnssec=parameters.dnssec,
     )
 
 

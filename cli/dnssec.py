@@ -1,0 +1,237 @@
+"""`dns-api dnssec`: inspect signed zones, and replace or import their keys."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+import dns.exception
+import dns.zonefile
+import orjson
+import typer
+
+from cli.api.connection import (
+    AllNamespacesOption,
+    CommandError,
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    connect,
+    run_with_client,
+)
+from cli.backup import dnssec_status
+from cli.flags import OutputFormat, OutputFormatOption
+from cli.key import find_zone
+from cli.table import TableWriter
+from controllers.api.group import DNSSEC_LABEL, DNSSEC_NAMESPACE, SECRETS, ZONES
+from controllers.providers.hosted.dnssec.keys import (
+    ABANDON_ANNOTATION,
+    CURVES,
+    EDDSA_ALGORITHMS,
+    RETIRE_ANNOTATION,
+    RSA_ALGORITHMS,
+    Key,
+    KeyRing,
+    KeyState,
+    Role,
+    bind_to_pem,
+    build_secret,
+    load_private_key,
+    secret_name,
+)
+from kube.client import Client
+from kube.errors import AlreadyExists, NotFound
+from kube.objects import ObjectKey
+
+ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help="Name or domain of the Zone.")
+
+
+def register(app: typer.Typer) -> None:
+    commands = typer.Typer(name="dnssec", help="Inspect signed zones and manage their keys.", no_args_is_help=True)
+    commands.command("status")(status_command)
+    commands.command("rollover")(rollover_command)
+    commands.command("import")(import_command)
+    commands.command("reset")(reset_command)
+    app.add_typer(commands)
+
+
+def status_command(
+    zone: Annotated[str | None, ZONE_ARGUMENT] = None,
+    all_namespaces: AllNamespacesOption = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Show the DS records, keys and next action of one or all signed Zones.
+
+    Exit codes: 0 success; 1 a Zone has a DNSSEC error, or ZONE is not signed; 2 usage error.
+    """
+    if zone and all_namespaces:
+        raise typer.BadParameter("cannot be combined with ZONE", param_hint="--all-namespaces")
+    connection = connect(kubeconfig, context)
+
+    async def show(client: Client) -> int:
+        scope = "" if all_namespaces else namespace or connection.namespace
+        zones = [await _get_signed(client, zone, scope)] if zone else (await client.list(ZONES, namespace=scope)).items
+        found = [
+            {"zone": str(ObjectKey.parse(each)), "domainName": each["spec"]["domainName"], **status}
+            for each in zones
+            if (status := dnssec_status(each))
+        ]
+        if output is OutputFormat.JSON:
+            typer.echo(orjson.dumps(found, option=orjson.OPT_INDENT_2).decode())
+        else:
+            typer.echo("\n\n".join(map(_format_status, found)) or "No signed Zones found.")
+        return int(any(each["phase"] == "Error" for each in found))
+
+    run_with_client(connection, show)
+
+
+def _format_status(status: Mapping[str, Any]) -> str:
+    fields = [("Zone", status["zone"]), ("Phase", status["phase"])]
+    fields += (("DS", f"{status['domainName']}. IN DS {each}") for each in status["ds"])
+    fields += [("Next action", status["nextAction"]), ("Not before", status.get("nextActionTime"))]
+    fields += [("Signed until", status.get("signaturesExpire")), ("Secret", status["secret"])]
+    columns = ("tag", "role", "algorithm", "state", "created")
+    rows = [[each.upper() for each in columns], *([str(key[each]) for each in columns] for key in status["keys"])]
+    return "\n".join(
+        [*(f"{label + ':':14}{text}" for label, text in fields if text), "", *TableWriter().format_rows(rows)]
+    )
+
+
+def rollover_command(
+    zone: Annotated[str, ZONE_ARGUMENT],
+    role: Annotated[
+        Role, typer.Option("--key", case_sensitive=False, help="Key to replace. A KSK needs a new DS record.")
+    ] = Role.ZSK,
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Start a key rollover ahead of schedule. The zone stays valid throughout."""
+    connection = connect(kubeconfig, context)
+
+    async def start(client: Client) -> int:
+        status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
+        keys = [key for key in status["keys"] if key["role"] == role]
+        if status["phase"] in ("Disabling", "Error") or any(key["state"] in ("Published", "Retired") for key in keys):
+            raise CommandError(
+                f"Zone {zone} cannot start a {role} rollover in phase {status['phase']}: {status['nextAction']}"
+            )
+        await _mark_keys(client, status["secret"], RETIRE_ANNOTATION, keys)
+        typer.echo(f"requested a rollover of {role} {keys[-1]['tag']}; follow it with `dns-api dnssec status`")
+        return 0
+
+    run_with_client(connection, start)
+
+
+def reset_command(
+    zone: Annotated[str, ZONE_ARGUMENT],
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Give up lost keys. The zone gets new ones after the parent's DS records are removed and have expired."""
+    connection = connect(kubeconfig, context)
+
+    async def reset(client: Client) -> int:
+        status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
+        if status["phase"] != "Error" or not status["keys"] or "/" not in status["secret"]:
+            raise CommandError(f"Zone {zone} has not lost its keys; to replace them, use `dns-api dnssec rollover`")
+        await _mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
+        typer.echo("requested new keys; remove the zone's DS records from the parent to continue")
+        return 0
+
+    run_with_client(connection, reset)
+
+
+async def _get_signed(client: Client, name: str, namespace: str) -> dict[str, Any]:
+    key, _ = await find_zone(client, name, namespace)
+    zone = await client.get(ZONES, namespace=key.namespace, name=key.name)
+    if not dnssec_status(zone):
+        raise CommandError(f"Zone {key} is not signed; set spec.parameters.dnssec.enabled in its hosted ZoneClass")
+    return zone
+
+
+async def _mark_keys(client: Client, secret: str, annotation: str, keys: list[dict[str, Any]]) -> None:
+    namespace, _, name = secret.partition("/")
+    ids = {f"{key['role']}-{key['tag']}" for key in keys}
+    try:
+        metadata = (await client.get(SECRETS, namespace=namespace, name=name))["metadata"]
+    except NotFound:
+        metadata = {"namespace": namespace, "name": name, "labels": {DNSSEC_LABEL: "keys"}}
+        await client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
+    roles = tuple(key["role"] for key in keys)
+    ids.update(
+        each for each in metadata.get("annotations", {}).get(annotation, "").split() if not each.startswith(roles)
+    )
+    patch = {"metadata": {"annotations": {annotation: " ".join(sorted(ids))}}}
+    await client.patch_merge(SECRETS, patch, namespace=namespace, name=name)
+
+
+def import_command(
+    files: Annotated[
+        list[Path], typer.Argument(metavar="FILE...", help="K*.key or K*.private files. Both must exist.")
+    ],
+    key_namespace: Annotated[
+        str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")
+    ] = DNSSEC_NAMESPACE,
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Import all current keys of one zone in BIND format, before you enable DNSSEC. --namespace is that of the Zone."""
+    connection = connect(kubeconfig, context)
+    zone_namespace = namespace or connection.namespace
+
+    async def store(client: Client) -> int:
+        stems = dict.fromkeys(re.sub(r"\.(key|private|state|ds)$", "", str(file)) for file in files)
+        domains, keys, pems = zip(*map(read_bind_key, stems), strict=True)
+        entries = {key.entry: pem for key, pem in zip(keys, pems, strict=True)}
+        if len(set(domains)) > 1 or len({key.algorithm for key in keys}) > 1 or len(entries) < len(keys):
+            raise CommandError(
+                "the keys must have one domain, one algorithm and distinct tags; finish any rollover first"
+            )
+        ring = KeyRing(keys)
+        if not (ksks := ring.select(Role.KSK)):
+            raise CommandError("no key has flags 257; add the KSK that the parent's DS record refers to")
+        if not ring.select(Role.ZSK):
+            typer.echo("warning: no ZSK was given, so the KSK is imported as a combined signing key", err=True)
+            ring = KeyRing((*keys, *(replace(key, role=Role.ZSK, state=KeyState.ACTIVE) for key in ksks)))
+        secret = ObjectKey(key_namespace, secret_name(zone_namespace, domains[0]))
+        try:
+            await client.create(SECRETS, build_secret(secret, ring, entries))
+        except AlreadyExists:
+            raise CommandError(
+                f"{domains[0]} already has keys in Secret {secret}; if no DS record refers to them, "
+                "delete the Zone and the Secret, and import again"
+            ) from None
+        typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domains[0]} in namespace {zone_namespace}")
+        return 0
+
+    run_with_client(connection, store)
+
+
+def read_bind_key(stem: str) -> tuple[str, Key, bytes]:
+    """Return the domain, public key and PEM private key of `<stem>.key` and `<stem>.private`. Raises CommandError."""
+    try:
+        (rrset,) = dns.zonefile.read_rrsets(
+            Path(f"{stem}.key").read_text(encoding="utf-8"), rdclass=None, default_ttl=0
+        )
+        (record,) = rrset
+        role, state = {257: (Role.KSK, KeyState.PUBLISHED), 256: (Role.ZSK, KeyState.ACTIVE)}[record.flags]
+        key = Key(role, record.to_text(chunksize=0), state, int(time.time()))
+        if key.algorithm not in (*RSA_ALGORITHMS, *CURVES, *EDDSA_ALGORITHMS):
+            raise CommandError(f"{stem} uses algorithm {key.algorithm}; roll the zone over to 8, 10 or 13 to 16 first")
+        fields = re.findall(r"^(\w+):\s*(\S+)", Path(f"{stem}.private").read_text(encoding="utf-8"), re.MULTILINE)
+        pem = bind_to_pem(key.algorithm, dict(fields))
+    except (ValueError, KeyError, AttributeError, dns.exception.DNSException):  # The error may quote the private key.
+        raise CommandError(f"{stem} is not a BIND-format key pair with flags 256 or 257; check both files") from None
+    if load_private_key(key, pem) is None:
+        raise CommandError(f"{stem}.private does not belong to {stem}.key; copy both files again")
+    return rrset.name.to_text(omit_final_dot=True).lower(), key, pem
