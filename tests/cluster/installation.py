@@ -18,6 +18,7 @@ from tools.chart import BIN, CHART, NAMESPACE, Manifest, render
 from tools.control_plane import ControlPlane
 
 SETTINGS: Final = (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true")
+DNSSEC: Final = "providers.hosted.dnssec.enabled=true"
 WITH_UPDATE_GATEWAY: Final = (*SETTINGS, "updateGateway.enabled=true")
 WEBHOOK: Final = "dns-api-webhook"
 WEBHOOK_SERVICE: Final = "dns-api-webhook-service"

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.audit import AuditRequest, read_requests, used_permissions
-from tests.cluster.installation import WITH_UPDATE_GATEWAY
+from tests.cluster.installation import DNSSEC, WITH_UPDATE_GATEWAY
 from tests.controllers.providers.shared.example_provider import PENS
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import render
@@ -37,7 +37,7 @@ def requests() -> list[AuditRequest]:
 
 @pytest.fixture(scope="module")
 def granted() -> dict[str, frozenset[Permission]]:
-    manifests = render(*WITH_UPDATE_GATEWAY)
+    manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC)
     return {account: granted_permissions(manifests, account) for account in ACCOUNTS}
 
 

@@ -123,8 +123,8 @@ spec:
                       pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
               resolvers:
                 type: array
-                description: Recursive resolvers for alias targets and parent zones, tried in order. Defaults to the manager's
-                  system resolvers.
+                description: Resolvers for alias targets and parent zones, tried in order. Defaults to the manager's system
+                  resolvers.
                 maxItems: 8
                 x-kubernetes-list-type: set
                 items:

@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from tests.cluster.installation import SETTINGS, Installation
+from tests.cluster.installation import DNSSEC, SETTINGS, Installation
 from tests.cluster.product import ClusterProduct
 from tests.product.product import Product
 from tools.control_plane import binary_dir
@@ -17,7 +17,7 @@ if programs := binary_dir():
     @pytest.fixture(scope="package")
     def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
         assert programs is not None
-        installation = partial(Installation, settings=(*SETTINGS, "providers.hosted.dnssec.enabled=true"))
+        installation = partial(Installation, settings=(*SETTINGS, DNSSEC))
         product = ClusterProduct(tmp_path_factory.mktemp("product"), programs, installation=installation)
         try:
             product.start()

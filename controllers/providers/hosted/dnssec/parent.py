@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -27,6 +28,7 @@ from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX, Contr
 from controllers.runtime.controller import Channel, Controller, Requeue
 from kube.client import Client
 from kube.errors import KubeError, NotFound, RetryableError
+from kube.informer import Change
 from kube.objects import ObjectKey
 from zonemodel import rdtype
 from zonemodel.name import ancestors
@@ -83,6 +85,18 @@ class ParentMonitor:
     def forget(self, key: ObjectKey) -> None:
         self._checks.pop(key, None)
 
+    def zones_for_parent(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
+        """Yield the zones whose NS or DS records changed in a parent's ZoneUnit."""
+        if self._checks and (unit := change.new or change.old):
+            old, new = (
+                {(item.name, item.type): item for item in _delegations(each)} for each in (change.old, change.new)
+            )
+            for name, _ in (key for key in old | new if old.get(key) != new.get(key)):
+                children = self._context.informers.zone_units.by_index(
+                    DOMAIN_INDEX, f"{name}.{unit.spec.zone.domain_name}"
+                )
+                yield from (child.key for child in children)
+
     async def _check(self, key: ObjectKey) -> Requeue | None:
         check, unit = self._checks.get(key), self._context.informers.zone_units.get(key)
         if check is None or unit is None:
@@ -110,17 +124,16 @@ class ParentMonitor:
             in_flight = parent is not None and RecordType.DS in items and not any(found.answers)
             check.found, check.note = None if in_flight else found, note
         self.checked.publish(key)
-        return Requeue(request.interval_s * (1 if request.waiting else STEADY_FACTOR))
+        return Requeue(request.interval_s * (STEADY_FACTOR if check.found and not request.waiting else 1))
 
     def _find_parent(self, domain: str) -> tuple[ZoneUnit | None, dict[RecordType, UnitRecordSet]]:
-        """Return the closest enclosing zone and its record sets at `domain`. Of several, prefer one that delegates."""
+        """Return the closest enclosing zone and its NS and DS at `domain`. Of several, prefer one that delegates."""
         units, found = self._context.informers.zone_units, []
         for parent in next(filter(None, (units.by_index(DOMAIN_INDEX, name) for name in ancestors(domain))), ()):
             name = domain.removesuffix(f".{parent.spec.zone.domain_name}")
-            items = (item for part in units.by_index(ZONE_INDEX, parent.key) for item in part.spec.record_sets)
-            found.append(
-                (parent, {item.type: item for item in items if item.name == name and not item.deletion_requested})
-            )
+            items = [item for part in units.by_index(ZONE_INDEX, parent.key) for item in _delegations(part)]
+            if {item.name for item in items}.isdisjoint(ancestors(name)):  # Otherwise an unmanaged zone lies between.
+                found.append((parent, {item.type: item for item in items if item.name == name}))
         return max(found, key=lambda each: (len(each[1]), each[0].key)) if found else (None, {})
 
     async def _maintain(
@@ -176,6 +189,11 @@ class ParentMonitor:
             return "Cannot find the parent's name servers."
         sets, ttls_s = zip(*answers.values(), strict=True)
         return ParentDS(domain, frozenset(sets), max(ttls_s), started_s)
+
+
+def _delegations(unit: ZoneUnit | None) -> list[UnitRecordSet]:
+    items = unit.spec.record_sets if unit else ()
+    return [item for item in items if item.type in ("NS", "DS") and not item.deletion_requested]
 
 
 def parse_ds(reply: object, domain: str) -> tuple[frozenset[str], int] | None:
