@@ -76,7 +76,7 @@ class Network:
         )
         self._knot(ROOT_SERVER, f"- domain: .\n  file: {folder}/root\n  dnssec-signing: on\n")
         self._knot(SECONDARY, "".join(f"- domain: {name}\n  master: ours\n" for name in (DOMAIN, CHILD)))
-        poll_until(lambda: answers(ROOT_SERVER, ".", "DNSKEY"), "the root server", 60)
+        poll_until(lambda: bool(answers(ROOT_SERVER, ".", "DNSKEY")), "the root server", 60)
         ksk = next(key for key in ROOT_SERVER.query(".", "DNSKEY").answer[0] if key.flags == 257)
         self.anchor.write_text(f". IN DNSKEY {ksk}\n")
         for resolver, hidden in ((VIA_OURS, SECONDARY), (VIA_SECONDARY, OURS)):
@@ -120,10 +120,16 @@ class Network:
         """Create both zones, and query them until the end of the test."""
         for name, domain in ((ZONE, DOMAIN), ("child", CHILD)):
             await self.harness.apply(zone(domain, name))
-            for each in (claim(owner, "A", "192.0.2.1", ttl=DATA_TTL_S) for owner in ("www", "*.wild")):
-                await self.harness.apply(each.manifest(name=f"{name}-{each.name}", zone=name))
+            for each in (claim(owner, "A", "192.0.2.1", ttl=DATA_TTL_S) for owner in ("www", "*.wild", "edit")):
+                await self.harness.apply(each.manifest(name=f"{name}-{each.name}".removeprefix("zone-"), zone=name))
         await self.harness.publish(claim("child", "NS", f"ns0.{DOMAIN}", f"ns1.{DOMAIN}", ttl=5))
-        poll_until(lambda: all(answers(SECONDARY, f"www.{each}", "A") for each in (DOMAIN, CHILD)), "the secondary", 60)
+        await self.harness.until_all_programmed(RECORD_SETS, await self.harness.names(RECORD_SETS))
+        # Unbound's retries are off so that they cannot hide a mistimed rollover. It needs them if a queried name appears.
+        poll_until(
+            lambda: all(answers(SECONDARY, each, "SOA") == answers(OURS, each, "SOA") for each in (DOMAIN, CHILD)),
+            "Knot",
+            60,
+        )
         (thread := threading.Thread(target=self._query)).start()
         self._stack.callback(thread.join)
         self._stack.callback(self._done.set)
@@ -218,10 +224,10 @@ class Network:
         assert not any(level in report.split() for level in ("ERROR", "CRITICAL")), report
 
 
-def answers(server: DnsClient, name: str, kind: str) -> bool:
+def answers(server: DnsClient, name: str, kind: str) -> list[Any]:
     with suppress(OSError, dns.exception.Timeout):
-        return bool(server.query(name, kind, tcp=True).answer)
-    return False
+        return server.query(name, kind, tcp=True).answer
+    return []
 
 
 def resolve(resolver: DnsClient, name: str, kind: str) -> str:
@@ -288,7 +294,7 @@ class TestInNamespace:
 
     @pytest.mark.parametrize("policy", [{}, {"nsec3": True, "algorithm": "ED25519"}], ids=["nsec", "nsec3"])
     async def test_random_edits(self, network: Network, policy: Object) -> None:
-        harness, rng, present = network.harness, random.Random(len(policy)), set()
+        harness, rng, present = network.harness, random.Random(len(policy)), set[str]()
         await network.configure(**policy)
         await network.create_zones()
         await network.until_secure([])
