@@ -212,10 +212,10 @@ class Network:
             f"x.wild.{CHILD}",
             CHILD,
         )
-        report = run("dnsviz", "grok", "-t", self.anchor, "-r", probe)
+        report = run("dnsviz", "grok", "-r", probe)
         assert '"SECURE"' in report
         assert not any(word in report for word in ('"errors"', "BOGUS", "INSECURE")), run(
-            "dnsviz", "print", "-t", self.anchor, "-r", probe
+            "dnsviz", "grok", "-l", "warning", "-r", probe
         )
         report = run(
             "zonemaster-cli", "--hints", self.hints, "--no-ipv6", "--test", "dnssec", "--level", "INFO", "--raw", DOMAIN
