@@ -51,6 +51,7 @@ nav:
     - guides/change-guard.md
     - guides/ownership.md
     - guides/withdrawals.md
+    - guides/records.md
     - guides/import.md
     - guides/migrate-from-external-dns.md
     - guides/migrate-from-go-dns-api.md

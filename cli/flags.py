@@ -5,14 +5,17 @@ from __future__ import annotations
 import functools
 import inspect
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
 from enum import StrEnum
 from typing import Annotated, Any, Final, get_type_hints
 
+import orjson
 import typer
 from pydantic import ValidationError
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
+
+from cli.zone.manifests import dump_yaml
 
 _EXPECTED_VALUES: Final = {
     "int_parsing": "an integer",
@@ -155,9 +158,24 @@ def _pop_value(name: str, kind: Any, values: dict[str, Any]) -> Any:
 class OutputFormat(StrEnum):
     TABLE = "table"
     JSON = "json"
+    YAML = "yaml"
 
 
 OutputFormatOption = Annotated[OutputFormat, typer.Option("--output", "-o", help="Output format.")]
+
+
+def print_objects(objects: Sequence[Mapping[str, Any]], output: str) -> None:
+    """Print objects as a List without managedFields, as `get` does."""
+    items = [{**each, "metadata": dict(each["metadata"])} for each in objects]
+    for each in items:
+        each["metadata"].pop("managedFields", None)
+    print_data({"apiVersion": "v1", "kind": "List", "items": items}, output)
+
+
+def print_data(data: object, output: str) -> None:
+    """Print the same document for `-o json` and `-o yaml`."""
+    text = orjson.dumps(data, option=orjson.OPT_INDENT_2 | orjson.OPT_NON_STR_KEYS).decode() + "\n"
+    typer.echo(dump_yaml([orjson.loads(text)]) if output == OutputFormat.YAML else text, nl=False)
 
 
 _DURATION_PATTERN: Final = re.compile(r"(?:(\d+)h)?(?:(\d+)m)?(?:(\d+(?:\.\d+)?)s?)?")

@@ -6,7 +6,6 @@ import secrets
 from base64 import b64encode
 from contextlib import suppress
 from enum import StrEnum
-from ipaddress import ip_address
 from typing import Annotated, Any
 
 import typer
@@ -21,11 +20,12 @@ from cli.api.connection import (
     connect,
     run_with_client,
 )
+from cli.api.installation import find_up_address
 from cli.backup import SERVICES
-from cli.flags import parse_address
+from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects
 from cli.table import TableWriter
 from controllers.api.condition import find_condition
-from controllers.api.group import API_VERSION, ENDPOINT_SLICES, SECRETS, ZONES
+from controllers.api.group import API_VERSION, SECRETS, ZONES
 from controllers.api.update_key import CHALLENGE_LABEL, UPDATE_KEYS, parse_update_key, tsig_name
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
@@ -66,7 +66,7 @@ def create_command(
         list[str] | None, typer.Option("--type", metavar="TYPE", help="Allowed record type. Repeatable. Default: all.")
     ] = None,
     output: Annotated[
-        KeyFormat, typer.Option("--format", help="Client to print configuration for.")
+        KeyFormat, typer.Option("--output", "-o", "--format", help="Output format: the client to configure.")
     ] = KeyFormat.NSUPDATE,
     server: Annotated[
         str | None,
@@ -109,6 +109,7 @@ def create_command(
 
 
 def list_command(
+    output: OutputFormatOption = OutputFormat.TABLE,
     all_namespaces: AllNamespacesOption = False,
     namespace: NamespaceOption = None,
     kubeconfig: KubeconfigOption = None,
@@ -120,6 +121,9 @@ def list_command(
     async def show(client: Client) -> int:
         rows: list[tuple[str, ...]] = [("NAME", "TSIG NAME", "ZONE", "NAMES", "TYPES", "STATUS")]
         listing = await client.list(UPDATE_KEYS, namespace="" if all_namespaces else namespace or connection.namespace)
+        if output is not OutputFormat.TABLE:
+            print_objects(listing.items, output)
+            return 0
         for key in map(parse_update_key, listing.items):
             spec, accepted = key.spec, find_condition(key.status.conditions, "Accepted")
             scope = (str(spec.zone_ref.resolve_key(key.meta.namespace)), ",".join(spec.names), ",".join(spec.types))
@@ -173,12 +177,9 @@ async def find_zone(client: Client, text: str, default_namespace: str) -> tuple[
 
 async def _find_server(client: Client) -> tuple[str, int]:
     """Return the DNS address of `dns-api up`, or the cluster IP of the chart's gateway."""
+    if address := await find_up_address(client):
+        return address
     with suppress(Forbidden):
-        for found in (await client.list(ENDPOINT_SLICES, namespace="dns-api-system")).items:
-            for endpoint in found.get("endpoints") or ():
-                if endpoint.get("targetRef", {}).get("name") == "dns-api-up":
-                    host = endpoint["addresses"][0]
-                    return "127.0.0.1" if ip_address(host).is_unspecified else host, found["ports"][0]["port"]
         for found in (await client.list(SERVICES, label_selector="app.kubernetes.io/component=update-gateway")).items:
             return found["spec"]["clusterIP"], found["spec"]["ports"][0]["port"]
     raise CommandError("cannot find the address of a name server or the update gateway; set --server HOST:PORT")

@@ -25,6 +25,8 @@ from zonemodel.extras import exit_on_missing_extra
 
 COMMANDS: Final = {
     "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
+    "zone": ("cli.zone.command", "Create, list, import and export zones."),
+    "record": ("cli.record.command", "Add, set, delete and list records."),
     "apply": ("cli.objects.apply", "Apply manifests."),
     "plan": ("cli.plan.command", "Preview the changes that manifests would make."),
     "get": ("cli.objects.get", "List objects."),
@@ -32,7 +34,6 @@ COMMANDS: Final = {
     "delete": ("cli.objects.delete", "Delete objects."),
     "wait": ("cli.objects.wait", "Wait for a condition or for deletion."),
     "events": ("cli.objects.events", "List events."),
-    "zone": ("cli.zone.command", "Import and export zone files."),
     "key": ("cli.key", "Manage keys for dynamic updates (RFC 2136)."),
     "dnssec": ("cli.dnssec", "Inspect signed zones and manage their keys."),
     "check-zone": ("cli.check_zone", "Check a zone file for errors."),

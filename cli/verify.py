@@ -8,12 +8,11 @@ from dataclasses import dataclass, replace
 from typing import Annotated, Any, Final
 
 import dns.rdatatype
-import orjson
 import typer
 
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
 from cli.api.installation import installed_name
-from cli.flags import OutputFormat, OutputFormatOption
+from cli.flags import OutputFormat, OutputFormatOption, print_data
 from cli.table import TableWriter
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ENDPOINT_SLICES, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -248,9 +247,9 @@ def verify_command(
         comparison = await verify_zone(client, request)
         for warning in comparison.warnings:
             typer.echo(f"warning: {warning}", err=True)
-        if output is OutputFormat.JSON:
+        if output is not OutputFormat.TABLE:
             document = comparison.to_json(differences=differences)
-            typer.echo(orjson.dumps(document, option=orjson.OPT_INDENT_2).decode())
+            print_data(document, output)
         else:
             for line in comparison.format_lines(differences=differences):
                 typer.echo(line)

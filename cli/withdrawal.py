@@ -22,6 +22,7 @@ from cli.api.connection import (
     connect,
     run_with_client,
 )
+from cli.flags import OutputFormat, OutputFormatOption, print_objects
 from cli.table import TableWriter
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import DESCRIPTION
@@ -71,6 +72,7 @@ def register(app: typer.Typer) -> None:
 
 
 def list_command(
+    output: OutputFormatOption = OutputFormat.TABLE,
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     kubeconfig: KubeconfigOption = None,
@@ -82,7 +84,7 @@ def list_command(
     """
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
-    run_with_client(connection, lambda client: _list(client, where))
+    run_with_client(connection, lambda client: _list(client, where, output))
 
 
 def archive_command(
@@ -146,18 +148,19 @@ def parse_reservation(text: str, uid: str) -> Reservation:
     return Reservation(group, kind, namespace[0] if namespace else None, name, uid)
 
 
-async def _list(client: Client, namespace: str) -> int:
-    claims = [
-        parse_record_withdrawal(item) for item in (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
-    ]
-    if not claims:
+async def _list(client: Client, namespace: str, output: OutputFormat) -> int:
+    items = (await client.list(RECORD_WITHDRAWALS, namespace=namespace)).items
+    claims = list(map(parse_record_withdrawal, items))
+    if not claims and output is OutputFormat.TABLE:
         typer.echo("no RecordWithdrawals" + (f" in namespace {namespace}" if namespace else ""), err=True)
         return 0
     header = HEADER if namespace else ("NAMESPACE", *HEADER)
     ordered = sorted(claims, key=lambda claim: claim.key)
     rows = [_row(claim) if namespace else (claim.meta.namespace, *_row(claim)) for claim in ordered]
-    for line in TableWriter().format_rows([header, *rows]):
-        typer.echo(line)
+    if output is OutputFormat.TABLE:
+        typer.echo("\n".join(TableWriter().format_rows([header, *rows])))
+    else:
+        print_objects(items, output)
     for zone, count in Counter(claim.spec.zone_ref.resolve_key(claim.meta.namespace) for claim in claims).items():
         if warning := limit_warning(zone, count):
             typer.echo(f"warning: {warning}", err=True)

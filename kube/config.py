@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import os
 import ssl
+import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -34,6 +35,8 @@ class KubeconfigFiles:
 
     paths: tuple[Path, ...]
     origin: str
+    discovered: bool = False
+    """The user did not choose the files, so they must be the user's own and cannot name programs or other files."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +76,8 @@ def connect(
     return Client(load, field_manager=field_manager, timeout_s=timeout_s, warn=warn)
 
 
-def find_files(
-    kubeconfig: Path | None, environ: Mapping[str, str], local: KubeconfigFiles | None = None
-) -> KubeconfigFiles | None:
-    """Return the first of `kubeconfig`, KUBECONFIG, `local`, the pod's service account (as None) and ~/.kube/config.
+def find_files(kubeconfig: Path | None, environ: Mapping[str, str]) -> KubeconfigFiles | None:
+    """Return the first of `kubeconfig`, KUBECONFIG, the pod's service account (as None) and ~/.kube/config.
 
     Raises ConfigError if there is none, or if an explicitly named file is missing: a fallback could select the wrong cluster.
     """
@@ -90,18 +91,31 @@ def find_files(
         if not existing:
             raise ConfigError(f"KUBECONFIG: file not found: {listed}; correct or unset the variable")
         return KubeconfigFiles(existing, f"KUBECONFIG={listed}")
-    if local is not None and all(map(_is_file, local.paths)):
-        return local
     if all(environ.get(name) for name in _IN_CLUSTER_ENV):
         return None
     home = Path(environ.get("HOME") or Path.home()) / HOME_KUBECONFIG
     if _is_file(home):
         return KubeconfigFiles((home,), str(home))
-    searched = " or ".join(map(str, (*(local.paths if local else ()), home)))
-    hint = "start a local server with `dns-api up`, or set --kubeconfig" if local else "set --kubeconfig"
     raise ConfigError(
-        f"no API server configured: KUBECONFIG is not set, not in a pod, and no file at {searched}\n  {hint}"
+        f"no API server configured: KUBECONFIG is not set, not in a pod, and no file at {home}\n  set --kubeconfig"
     )
+
+
+def is_cluster_configured() -> bool:
+    """Return whether the environment selects an API server, even if its configuration is invalid."""
+    if os.environ.get("KUBECONFIG"):
+        return True
+    files = None
+    try:
+        files = find_files(None, os.environ)
+        return files is None or any(map(_load_file(files.paths[0]).get, ("current-context", "contexts")))
+    except ConfigError as error:
+        return files is not None or error.__cause__ is not None
+
+
+def is_own_file(status: os.stat_result) -> bool:
+    """Return whether this is a regular file that only the current user can write."""
+    return stat.S_ISREG(status.st_mode) and status.st_uid == os.geteuid() and not status.st_mode & 0o022
 
 
 def _is_file(path: Path) -> bool:
@@ -113,13 +127,15 @@ def _is_file(path: Path) -> bool:
 
 def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext:
     """Resolve the named or current context. Raises ConfigError."""
-    documents = [_load_file(path) for path in files.paths]
+    documents = [_load_file(path, require_own=files.discovered) for path in files.paths]
     current = context or next((name for document in documents if (name := document.get("current-context"))), None)
     if not current:
         raise ConfigError(f"kubeconfig {files.origin}: current-context is missing; select a context with --context")
     selected = _find_entry(documents, "context", current, files)
     cluster = _find_entry(documents, "cluster", selected.get("cluster"), files)
     user = _find_entry(documents, "user", selected["user"], files) if selected.get("user") else {}
+    if files.discovered and (cluster.keys() - _STATIC_CLUSTER_KEYS or user.keys() - _STATIC_USER_KEYS):
+        raise ConfigError(f"kubeconfig {files.origin}: has more than a server and token; to use it, set --kubeconfig")
     server = cluster.get("server")
     if not isinstance(server, str) or not server.startswith(("http://", "https://")):
         expected = "must be http://HOST:PORT or https://HOST:PORT"
@@ -129,9 +145,12 @@ def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext
     return ResolvedContext(server, selected.get("namespace") or "default", cluster, user)
 
 
-def _load_file(path: Path) -> dict[str, Any]:
+def _load_file(path: Path, *, require_own: bool = False) -> dict[str, Any]:
     try:
-        content = yaml.load(path.read_text(encoding="utf-8"), Loader=yaml.CSafeLoader)
+        with path.open(encoding="utf-8") as file:
+            if require_own and not is_own_file(os.fstat(file.fileno())):
+                raise ConfigError(f"kubeconfig {path}: another user could have written it; to use it, set --kubeconfig")
+            content = yaml.load(file.read(), Loader=yaml.CSafeLoader)
     except OSError as error:
         raise ConfigError(f"kubeconfig {path}: cannot be read: {error.strerror}") from error
     except UnicodeDecodeError as error:

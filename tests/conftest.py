@@ -6,7 +6,9 @@ import gc
 import multiprocessing.forkserver
 import os
 import ssl
+import uuid
 from collections.abc import Generator, Iterator
+from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
@@ -70,3 +72,19 @@ def _strict_tls_defaults() -> Iterator[None]:
 
     with patch.object(ssl, "create_default_context", create_strict):
         yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def state_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    """Keep the `dns-api up` processes of shared fixtures out of the developer's own state directory."""
+    path = tmp_path_factory.mktemp("state")
+    with patch.dict(os.environ, XDG_STATE_HOME=str(path)):
+        yield path
+
+
+@pytest.fixture(autouse=True)
+def _isolated_discovery(state_home: Path) -> Iterator[None]:
+    """Let a test discover only the `dns-api up` processes that it starts."""
+    os.environ["XDG_STATE_HOME"] = str(state_home / uuid.uuid4().hex)
+    yield
+    os.environ["XDG_STATE_HOME"] = str(state_home)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import ssl
 from collections.abc import Awaitable, Callable, Iterator
@@ -25,6 +24,7 @@ from kube.errors import (
     Unauthorized,
     Unavailable,
 )
+from standalone.up.instances import select_files
 
 _TYPE_ERROR_PATTERN: Final = re.compile(r"^\s*\.(?P<field>\S+): (?P<message>.+)$", re.MULTILINE)
 _STRICT_ERROR_PATTERN: Final = re.compile(r'(?P<message>unknown field|duplicate field) "(?P<field>[^"]+)"')
@@ -75,12 +75,16 @@ KubeconfigOption = Annotated[
     typer.Option(
         "--kubeconfig",
         metavar="FILE",
-        help="Path to the kubeconfig file. Default: $KUBECONFIG, ./.dns-api/kubeconfig, in-cluster config, then ~/.kube/config.",
+        help="Path to the kubeconfig file. Default: $KUBECONFIG, in-cluster config, ~/.kube/config, then a local `dns-api up`.",
     ),
 ]
 ContextOption = Annotated[
     str | None,
-    typer.Option("--context", metavar="NAME", help="Kubeconfig context to use. Default: the current context."),
+    typer.Option(
+        "--context",
+        metavar="NAME",
+        help="Kubeconfig context, or dns-api-up for a local `dns-api up`. Default: the current context.",
+    ),
 ]
 NamespaceOption = Annotated[
     str | None,
@@ -94,7 +98,6 @@ SelectorOption = Annotated[
 ]
 
 FIELD_MANAGER: Final = "dns-api"
-UP_KUBECONFIG: Final = config.KubeconfigFiles((Path(".dns-api/kubeconfig"),), ".dns-api/kubeconfig from `dns-api up`")
 _POD_NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 
 
@@ -123,12 +126,13 @@ CommandAction = Callable[[Client], Awaitable[int]]
 def connect(kubeconfig: Path | None, context: str | None) -> Connection:
     """Load the client configuration, or print an error and exit."""
     try:
-        files = config.find_files(kubeconfig, os.environ, UP_KUBECONFIG)
+        files = select_files(kubeconfig, context, lambda text: typer.echo(f"warning: {text}", err=True))
+        context = None if files and files.discovered else context
         client = config.connect(files, context, field_manager=FIELD_MANAGER, warn=_print_warning)
         if files is None:
             return Connection(client, _pod_namespace(), "(in-cluster)")
         resolved = config.read_context(files, context)
-        return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files is UP_KUBECONFIG)
+        return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files.discovered)
     except ConfigError as error:
         raise _fail(error.message) from error
 

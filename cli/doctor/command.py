@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Annotated
 
-import orjson
 import typer
 
 from cli.api.connection import ContextOption, KubeconfigOption, connect, run_with_client
@@ -19,7 +18,7 @@ from cli.doctor.installation import (
 )
 from cli.doctor.rbac import check_rbac
 from cli.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
-from cli.flags import OutputFormat, OutputFormatOption
+from cli.flags import OutputFormat, OutputFormatOption, print_data
 from cli.verify import SystemNamespaceOption
 from kube.client import Client
 from kube.errors import KubeError
@@ -58,9 +57,9 @@ def doctor_command(
         findings = [ok("api", connection.server, f"reachable: {version.get('gitVersion', 'version unknown')}")]
         for name, check in _build_checks(client, namespace or connection.namespace, system_namespace).items():
             findings += await _run_check(name, check)
-        if output is OutputFormat.JSON:
+        if output is not OutputFormat.TABLE:
             report = {"healthy": is_healthy(findings), "findings": [each.dump() for each in findings]}
-            typer.echo(orjson.dumps(report, option=orjson.OPT_INDENT_2).decode())
+            print_data(report, output)
         else:
             typer.echo("\n".join(format_findings(findings)))
         return 0 if is_healthy(findings) else 1

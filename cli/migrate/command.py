@@ -145,7 +145,7 @@ def external_dns_command(
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
     zone_name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None,
     output_format: Annotated[
-        ManifestFormat, typer.Option("--format", "-o", help="Output format.")
+        ManifestFormat, typer.Option("--output", "-o", "--format", help="Output format.")
     ] = ManifestFormat.YAML,
 ) -> None:
     if not plan:

@@ -20,6 +20,7 @@ from cli.api.connection import (
     run_with_client,
 )
 from cli.api.discovery import ResourceMapper, parse_resource_args
+from cli.flags import OutputFormat, OutputFormatOption, print_objects
 from cli.table import TableWriter
 from kube.client import Client
 from kube.objects import ResourceRef
@@ -77,6 +78,7 @@ class EventsRequest:
     namespace: str
     involved_object: str | None
     watch: bool
+    output: OutputFormat
 
 
 def register(app: typer.Typer) -> None:
@@ -90,13 +92,14 @@ def events_command(
     namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     watch: Annotated[bool, typer.Option("--watch", "-w", help="Watch for new events after listing.")] = False,
+    output: OutputFormatOption = OutputFormat.TABLE,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
     """List events, oldest first."""
     connection = connect(kubeconfig, context)
     where = "" if all_namespaces else namespace or connection.namespace
-    request = EventsRequest(where, involved_object, watch)
+    request = EventsRequest(where, involved_object, watch, output)
     run_with_client(connection, lambda client: _list_events(client, request))
 
 
@@ -109,7 +112,10 @@ async def _list_events(client: Client, request: EventsRequest) -> int:
     ) as steps:
         async for changes in steps:
             events = sort_events(change.obj for change in changes if change.obj is not None)
-            _print_events(layout, request, events, first=first)
+            if request.output is OutputFormat.TABLE:
+                _print_events(layout, request, events, first=first)
+            elif events or first:
+                print_objects(events, request.output)
             if not request.watch:
                 return 0
             first = False

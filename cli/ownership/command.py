@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cli.flags import OutputFormat, OutputFormatOption, print_data
 import asyncio
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
@@ -17,9 +18,7 @@ from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server
 from cli.flags import with_option_groups
 from cli.ownership.report import (
     EXIT_AMBIGUOUS,
-    OwnershipFormat,
     collect_findings,
-    dump_json,
     finding_to_json,
     format_entries,
     format_finding,
@@ -172,7 +171,6 @@ def _read_tsig_key(options: BackendOptions) -> dns.tsig.Key | None:
         raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
 
 
-OutputOption = Annotated[OwnershipFormat, typer.Option("--output", "-o", help="Output format.")]
 OwnerOption = Annotated[str, typer.Option(help="Owner ID. An empty string selects the legacy owner.", metavar="ID")]
 OwnersOption = Annotated[
     list[str] | None,
@@ -203,7 +201,7 @@ def show(
     ] = None,
     owner: OwnersOption = None,
     claims: Annotated[bool, typer.Option("--claims", help="Show every ownership entry.")] = False,
-    output: OutputOption = OwnershipFormat.TABLE,
+    output: OutputFormatOption = OutputFormat.TABLE,
 ) -> None:
     """Show a zone's owners, their snapshot revisions and the records they own.
 
@@ -223,10 +221,10 @@ def show(
     entries = [
         entry
         for entry in state.claims
-        if entry.fqdn in selected or (not selected and (claims or output is OwnershipFormat.JSON))
+        if entry.fqdn in selected or (not selected and (claims or output is not OutputFormat.TABLE))
     ]
-    if output is OwnershipFormat.JSON:
-        typer.echo(dump_json(state_to_json(state, sorted(entries), markers)))
+    if output is not OutputFormat.TABLE:
+        print_data(state_to_json(state, sorted(entries), markers), output)
     else:
         print_lines([*format_state(state), *format_entries(sorted(entries)), *format_markers(markers or ())])
     if not state.may_delete:
@@ -237,7 +235,7 @@ def verify(
     backend_options: BackendOptions,
     owner: OwnersOption = None,
     markers: MarkersOption = False,
-    output: OutputOption = OwnershipFormat.TABLE,
+    output: OutputFormatOption = OutputFormat.TABLE,
 ) -> None:
     """Check all ownership records in a zone for consistency.
 
@@ -252,9 +250,9 @@ def verify(
         state, found = with_backend(backend_options, read)
     results = list(collect_findings(state, found))
     ambiguous = any(finding.ambiguous for finding in results)
-    if output is OwnershipFormat.JSON:
+    if output is not OutputFormat.TABLE:
         document = {"zone": state.zone, "ambiguous": ambiguous, "findings": [finding_to_json(each) for each in results]}
-        typer.echo(dump_json(document))
+        print_data(document, output)
     else:
         print_lines(map(format_finding, results))
         print_lines([format_summary(state, results)])
@@ -267,7 +265,7 @@ def migrate_command(
     owner: OwnerOption,
     name: NamesOption = None,
     dry_run: DryRunOption = False,
-    output: OutputOption = OwnershipFormat.TABLE,
+    output: OutputFormatOption = OutputFormat.TABLE,
 ) -> None:
     """Move an owner's legacy per-record markers into its snapshot.
 
@@ -300,7 +298,7 @@ def restore_command(
     backend_options: BackendOptions,
     owner: OwnerOption,
     dry_run: DryRunOption = False,
-    output: OutputOption = OwnershipFormat.TABLE,
+    output: OutputFormatOption = OutputFormat.TABLE,
 ) -> None:
     """Convert an owner's snapshot back to legacy per-record markers.
 
@@ -340,7 +338,7 @@ def release_command(
     ] = None,
     markers: MarkersOption = False,
     dry_run: DryRunOption = False,
-    output: OutputOption = OwnershipFormat.TABLE,
+    output: OutputFormatOption = OutputFormat.TABLE,
 ) -> None:
     """Release some or all of an owner's records, or transfer them to another owner.
 

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from enum import StrEnum
 from typing import Any, Final
 
 import typer
@@ -17,6 +15,7 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemainingColumn
 from rich.progress import Progress as Bar
 
+from cli.flags import OutputFormat, print_data
 from cli.table import TableWriter
 from kube.text import pluralize
 from ownership.entry import Entry
@@ -26,11 +25,6 @@ from ownership.naming import Layout, OwnerID, is_portable_owner_id, quote
 from ownership.release import ReleasePlan, ReleaseResult
 from ownership.state import Ambiguity, OwnerState, ZoneState
 from zonemodel.name import Fqdn
-
-
-class OwnershipFormat(StrEnum):
-    TABLE = "table"
-    JSON = "json"
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,10 +141,6 @@ def format_target(member: Member) -> str:
     return member.text
 
 
-def dump_json(document: dict[str, Any]) -> str:
-    return json.dumps(document, indent=2, ensure_ascii=False)
-
-
 def _owner_to_json(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
     selected = state.chain.selected
     return {
@@ -231,13 +221,13 @@ EXIT_AMBIGUOUS: Final = 1
 
 
 def print_migration(
-    migration: MigrationPlan, state: ZoneState | None, result: MigrationResult | None, output: OwnershipFormat
+    migration: MigrationPlan, state: ZoneState | None, result: MigrationResult | None, output: OutputFormat
 ) -> None:
     """Print a migration, as a dry run if `result` is None. Raises typer.Exit if it is ambiguous or incomplete."""
     errors = state.ambiguities if state is not None else ()
     incomplete_reason = result.incomplete_reason if result is not None else ""
     deleted = result.deleted if result is not None else 0
-    if output is OwnershipFormat.JSON:
+    if output is not OutputFormat.TABLE:
         document = {
             "dryRun": result is None,
             "moved": [marker_to_json(each) for each in migration.moved],
@@ -245,7 +235,7 @@ def print_migration(
             "deleted": deleted,
             "left": incomplete_reason or None,
         }
-        typer.echo(dump_json(document))
+        print_data(document, output)
     else:
         print_lines(format_markers((*migration.moved, *migration.ambiguous)))
         verb = "would move" if result is None else "moved"
@@ -260,10 +250,10 @@ def print_migration(
         raise typer.Exit(EXIT_AMBIGUOUS)
 
 
-def print_restoration(result: RestoreResult, output: OwnershipFormat, *, dry_run: bool) -> None:
-    if output is OwnershipFormat.JSON:
+def print_restoration(result: RestoreResult, output: OutputFormat, *, dry_run: bool) -> None:
+    if output is not OutputFormat.TABLE:
         entries = [entry_to_json(entry) for entry in result.entries]
-        typer.echo(dump_json({"dryRun": dry_run, "restored": entries, "left": result.incomplete_reason or None}))
+        print_data({"dryRun": dry_run, "restored": entries, "left": result.incomplete_reason or None}, output)
     else:
         print_lines(format_entries(result.entries))
         verb = "would restore" if dry_run else "restored"
@@ -273,9 +263,9 @@ def print_restoration(result: RestoreResult, output: OwnershipFormat, *, dry_run
         raise typer.Exit(EXIT_AMBIGUOUS)
 
 
-def print_release(result: ReleaseResult, to: OwnerID | None, output: OwnershipFormat, *, dry_run: bool) -> None:
+def print_release(result: ReleaseResult, to: OwnerID | None, output: OutputFormat, *, dry_run: bool) -> None:
     plan = result.plan
-    if output is OwnershipFormat.JSON:
+    if output is not OutputFormat.TABLE:
         document = {
             "dryRun": dry_run,
             "claims": [entry_to_json(entry) for entry in plan.entries],
@@ -285,7 +275,7 @@ def print_release(result: ReleaseResult, to: OwnerID | None, output: OwnershipFo
             "deleted": result.deleted,
             "left": result.incomplete_reason or None,
         }
-        typer.echo(dump_json(document))
+        print_data(document, output)
     else:
         print_lines([*format_entries(plan.entries), *format_markers((*plan.markers, *plan.ambiguous))])
         print_lines(

@@ -7,10 +7,10 @@ from collections.abc import AsyncIterator, Mapping
 from enum import StrEnum
 from typing import Annotated, Any
 
-import orjson
 import typer
 
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.flags import print_data
 from cli.objects.apply import ApplyOptions
 from cli.objects.documents import Document, DocumentError, read_documents
 from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
@@ -37,7 +37,9 @@ FilenamesOption = Annotated[
 
 class PlanFormat(StrEnum):
     TEXT = "text"
+    TABLE = "table"  # The same as text, which every other report calls table.
     JSON = "json"
+    YAML = "yaml"
 
 
 def register(app: typer.Typer) -> None:
@@ -80,8 +82,8 @@ async def _plan(
         typer.echo(f"warning: {message}; the controllers also ignore this object", err=True)
     unserved = [each async for each in _find_unserved(client, documents)]
     report = await _build_report(dry_run, documents, load_errors, unserved, settings.namespace)
-    if output is PlanFormat.JSON:
-        typer.echo(orjson.dumps(report.to_json(), option=orjson.OPT_INDENT_2).decode())
+    if output in (PlanFormat.JSON, PlanFormat.YAML):
+        print_data(report.to_json(), output)
     else:
         for line in report.format_lines():
             typer.echo(line)

@@ -70,8 +70,8 @@ class ZoneEditor:
         self._domain = zone["spec"]["domainName"]
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
-        for each in sorted(records, key=lambda each: _is_rejected(each.manifest)):
-            if each.status != "Deleting" and (each.key.namespace == namespace or not _is_rejected(each.manifest)):
+        for each in sorted(records, key=lambda each: is_rejected(each.manifest)):
+            if each.status != "Deleting" and (each.key.namespace == namespace or not is_rejected(each.manifest)):
                 self._by_name.setdefault(each.name, []).append(each)
 
     def find(self, name: str, kind: RecordType) -> Record | None:
@@ -148,7 +148,7 @@ class ZoneEditor:
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
 
 
-def _is_rejected(obj: Mapping[str, Any]) -> bool:
+def is_rejected(obj: Mapping[str, Any]) -> bool:
     accepted = find_condition(obj, "Accepted")
     return accepted is not None and accepted["status"] == "False" and is_current(obj, accepted)
 
@@ -230,7 +230,7 @@ async def apply_changes(client: Client, changes: Sequence[Change], manager: str 
 async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:
     """Delete and return the RecordSets that `changes` created in vain, so that they cannot take effect later."""
     created = [each.record for each in changes if not each.old]
-    rejected = [each for each in created if _is_rejected(await client.get(RECORD_SETS, **each.key._asdict()))]
+    rejected = [each for each in created if is_rejected(await client.get(RECORD_SETS, **each.key._asdict()))]
     return [(await _write(client, Change(each, None))).record for each in rejected]
 
 
@@ -244,7 +244,7 @@ def is_served(obj: Manifest | None) -> WaitState:
     if obj is None:
         return WaitState(False, "it was deleted", terminal=True)
     status = summarize_status(obj)
-    return WaitState(status == "Programmed", next(iter(pending_reasons(obj)), status), _is_rejected(obj))
+    return WaitState(status == "Programmed", next(iter(pending_reasons(obj)), status), is_rejected(obj))
 
 
 async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s: float) -> list[str]:

@@ -1,4 +1,4 @@
-"""`dns-api zone`: import and export zone files."""
+"""`dns-api zone`: manage zones."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from cli.zone.apply import apply_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
+from cli.zone.lifecycle_command import create_command, delete_command, list_command
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests, zone_ref_key
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -107,6 +108,9 @@ _EXPORT_HELP: Final = (
 )
 
 
+OutputFileOption = Annotated[
+    Path | None, typer.Option("--output-file", help="File to write instead of standard output.")
+]
 ReadObjects = Callable[[ZoneQuery], Sequence[Manifest]]
 """Fetches a Zone and its related objects."""
 
@@ -117,7 +121,9 @@ def register(app: typer.Typer) -> None:
 
 def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     """Build the command group. `export` calls `read_objects` when no manifest files are given."""
-    commands = typer.Typer(name="zone", help="Import and export zone files.", no_args_is_help=True)
+    commands = typer.Typer(name="zone", help="Create, list, import and export zones.", no_args_is_help=True)
+    for name, command in (("create", create_command), ("list", list_command), ("delete", delete_command)):
+        commands.command(name)(with_option_groups(command))
     commands.command("import", help=_IMPORT_HELP)(with_option_groups(import_command))
 
     @commands.command("export", help=_EXPORT_HELP)
@@ -142,7 +148,7 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
                 min=0, max=2**32 - 1, help="SOA serial. Default: the HostedZone's serial, or the current Unix time."
             ),
         ] = None,
-        output: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None,
+        output: OutputFileOption = None,
         kubeconfig: KubeconfigOption = None,
         context: ContextOption = None,
     ) -> None:
@@ -252,9 +258,9 @@ def import_command(
         ),
     ] = None,
     output_format: Annotated[
-        ManifestFormat, typer.Option("--format", "-o", help="Output format.")
+        ManifestFormat, typer.Option("--output", "-o", "--format", help="Output format.")
     ] = ManifestFormat.YAML,
-    output: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None,
+    output: OutputFileOption = None,
     limit: Annotated[int | None, typer.Option(min=1, help="Import only the first N record sets.")] = None,
     strict: Annotated[
         bool, typer.Option("--strict", help="Write no output if any record set would be skipped or changed.")

@@ -36,8 +36,11 @@ def dump_manifests(manifests: Sequence[Mapping[str, Any]], output_format: Manife
     if output_format is ManifestFormat.JSON:
         items = {"apiVersion": "v1", "kind": "List", "items": manifests}
         return orjson.dumps(items, option=orjson.OPT_INDENT_2).decode() + "\n"
-    documents = yaml.dump_all(manifests, Dumper=_Dumper, sort_keys=False, width=_LINE_WIDTH, explicit_start=True)
-    return comment + documents
+    return comment + dump_yaml(manifests)
+
+
+def dump_yaml(documents: Sequence[object]) -> str:
+    return yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False, width=_LINE_WIDTH, explicit_start=True)
 
 
 def load_manifests(sources: Iterable[str]) -> list[Manifest]:

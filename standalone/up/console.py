@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,10 +12,12 @@ from typing import Final, TextIO
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from server.config import Address
+from standalone.up.instances import selection_flag
 from standalone.up.manifest_source import ApplyFailure, ManifestDocument
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 
 MAX_DISPLAYED_FAILURES: Final = 10
+FIRST_COMMANDS: Final = ("zone create home.example", "record add nas.home.example A 192.0.2.5")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,20 +46,24 @@ class UpConsole:
         kubeconfig: Path,
         applied: Sequence[ManifestDocument],
         problems: Sequence[ApplyFailure],
-        sample: SampleQuery | None,
     ) -> None:
-        """Print the listen addresses, apply results and example commands."""
+        """Print the listen addresses and apply results."""
         self._print_line("dns-api is up.")
         self._print_line(f"  API         {api_url}")
         for address in dns:
             self._print_line(f"  DNS         {address} (UDP and TCP)")
         self._print_line(f"  kubeconfig  {kubeconfig}")
         self._print_apply_result(len(applied), problems)
+
+    def print_examples(self, dns: Address, kubeconfig: Path, sample: SampleQuery | None, *, has_zones: bool) -> None:
+        """Print commands that work as they are in another terminal."""
         self._print_line("Try:")
-        self._print_line(f"  export KUBECONFIG={kubeconfig}")
-        self._print_line("  dns-api get zones,recordsets -A        # or: kubectl get zones,recordsets -A")
-        if sample is not None and dns:
-            self._print_line(f"  {format_dig_command(dns[0], sample)}")
+        for command in ("zone list", "record list") if has_zones else FIRST_COMMANDS:
+            self._print_line(f"  dns-api {command} {shlex.join(selection_flag(kubeconfig))}".rstrip())
+        if sample is not None:
+            self._print_line(f"  {format_dig_command(dns, sample)}")
+        elif not has_zones:
+            self._print_line(f"  dig @{dns.host} -p {dns.port} nas.home.example A")
         self._print_line("Stop with Ctrl-C.")
 
     def print_reapplied(self, applied: int, problems: Sequence[ApplyFailure]) -> None:

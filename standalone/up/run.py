@@ -28,6 +28,7 @@ from standalone.store.data_dir import restrict_to_owner
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.console import SampleQuery, UpConsole, find_sample_query
 from standalone.up.install import demo_manifests, install, publish_server_endpoint
+from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
 from standalone.up.prune import Pruner
@@ -95,6 +96,7 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         api = await stack.enter_async_context(ApiServer(config.data_dir, *config.api))
         had_kubeconfig = config.kubeconfig.exists()
         write_kubeconfig(config.kubeconfig, api.url, ca_pem=api.security.ca_pem, token=api.security.token)
+        stack.enter_context(register_instance(config.kubeconfig))
         on_failure = stack.enter_context(ExitStack())
         if not had_kubeconfig:
             on_failure.callback(config.kubeconfig.unlink, missing_ok=True)
@@ -114,7 +116,9 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         sample = find_sample_query(applied)
         if sample is not None:
             await wait_until_programmed(client, sample)
-        console.print_ready(api.url, name_server.addresses, config.kubeconfig, applied, problems, sample)
+        console.print_ready(api.url, name_server.addresses, config.kubeconfig, applied, problems)
+        has_zones = bool((await client.list(ZONES)).items)
+        console.print_examples(name_server.addresses[0], config.kubeconfig, sample, has_zones=has_zones)
         await stack.enter_async_context(
             _run_in_background(source.watch(console.print_reapplied, console.print_pruning))
         )

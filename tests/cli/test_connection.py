@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -13,7 +14,7 @@ from typing import Any
 import pytest
 import yaml
 
-from kube.config import KubeconfigFiles, find_files, read_context
+from kube.config import find_files, read_context
 from kube.errors import ConfigError
 from tests.cli.command import ROOT, Cli, run_process
 from tests.cli.conftest import Up
@@ -41,6 +42,7 @@ def kubeconfig(path: Path, server: str = "http://127.0.0.1:1", **more: Any) -> P
     }
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(yaml.safe_dump(content), encoding="utf-8")
+    path.chmod(0o600)
     return path
 
 
@@ -53,24 +55,18 @@ def unused_url() -> str:
 
 
 def test_kubeconfig_sources_are_tried_in_precedence_order(tmp_path: Path) -> None:
-    folder, home = tmp_path / "work", tmp_path / "home"
+    home = tmp_path / "home"
     environ = {"HOME": str(home)}
-    local = KubeconfigFiles((folder / ".dns-api/kubeconfig",), "local")
-    with pytest.raises(ConfigError, match=r"no API server configured: .*\n.*start a local server with `dns-api up`"):
-        find_files(None, environ, local)
+    with pytest.raises(ConfigError, match=r"no API server configured: .*\n.*set --kubeconfig"):
+        find_files(None, environ)
     at_home = kubeconfig(home / ".kube/config")
-    assert find_files(None, environ, local).paths == (at_home,)  # type: ignore[union-attr]
+    assert find_files(None, environ).paths == (at_home,)  # type: ignore[union-attr]
     pod = {**environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1", "KUBERNETES_SERVICE_PORT": "443"}
-    assert find_files(None, pod, local) is None
-    up_kubeconfig = kubeconfig(folder / ".dns-api/kubeconfig")
-    for environment in (environ, pod):
-        found = find_files(None, environment, local)
-        assert found is not None
-        assert found.paths == (up_kubeconfig,)
+    assert find_files(None, pod) is None
     named = kubeconfig(tmp_path / "named")
     listed = {**pod, "KUBECONFIG": f"{tmp_path / 'absent'}:{named}"}
-    assert find_files(None, listed, local).paths == (named,)  # type: ignore[union-attr]
-    assert find_files(at_home, listed, local).paths == (at_home,)  # type: ignore[union-attr]
+    assert find_files(None, listed).paths == (named,)  # type: ignore[union-attr]
+    assert find_files(at_home, listed).paths == (at_home,)  # type: ignore[union-attr]
 
 
 def test_unreadable_kubeconfig_raises_config_error(tmp_path: Path) -> None:
@@ -168,7 +164,7 @@ def test_stopped_local_server_error_suggests_dns_api_up(tmp_path: Path, home: Pa
 
 def test_kubeconfig_in_the_working_directory_is_used(up: Up, tmp_path: Path, home: Path) -> None:
     (tmp_path / ".dns-api").mkdir()
-    (tmp_path / ".dns-api/kubeconfig").write_bytes(up.kubeconfig.read_bytes())
+    shutil.copy(up.kubeconfig, tmp_path / ".dns-api")
     result = run_process("get", "ns", "default", environment={"HOME": str(home)}, folder=tmp_path)
     assert (result.code, result.stderr) == (0, "")
     assert "default" in result.stdout

@@ -9,11 +9,13 @@ import sys
 from collections.abc import Iterator
 from importlib.metadata import version
 from types import ModuleType
+from typing import Any
 
 import pytest
 import structlog
+import typer.main
 
-from cli.main import COMMANDS, main
+from cli.main import COMMANDS, build_app, main
 from tests.cli.command import Cli
 
 
@@ -108,3 +110,14 @@ def test_missing_internal_module_is_not_treated_as_a_missing_extra(monkeypatch: 
     monkeypatch.setattr(importlib, "import_module", missing)
     with pytest.raises(ModuleNotFoundError):
         main(["up"])
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_output_flag_always_selects_a_format(name: str) -> None:
+    root: Any = typer.main.get_command(build_app(name))
+    group = root.commands[name]
+    for command in (group, *getattr(group, "commands", {}).values()):
+        for option in command.params:
+            if {"-o", "--output", "--format"} & set(option.opts):
+                assert {"-o", "--output"} <= set(option.opts)
+                assert option.help.startswith("Output format")

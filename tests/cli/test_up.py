@@ -78,7 +78,7 @@ def test_hosted_example_is_served(tmp_path: Path, environment: dict[str, str]) -
     with running(*args, environment=environment) as process:
         assert "15 manifests" in process.stdout.read_until("applied")
         line = process.stdout.read_until("dig @").strip()
-        assert "export KUBECONFIG=" in process.stdout.seen[-3]
+        assert "dns-api zone list" in process.stdout.seen[-3]
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         assert len(cli.ok("wait", "rrset").splitlines()) == 13
         match = re.fullmatch(r"dig @(\S+) -p (\d+) (\S+) (\S+)", line)

@@ -150,7 +150,7 @@ def test_round_trip_preserves_real_zones() -> None:
 def test_export_command_prints_a_zone_file(tmp_path: Path) -> None:
     manifests = tmp_path / "zone.yaml"
     imported = CliRunner().invoke(
-        APP, ["import", str(ZONES / "small.zone"), "--with-zone-class", "--output", str(manifests)]
+        APP, ["import", str(ZONES / "small.zone"), "--with-zone-class", "--output-file", str(manifests)]
     )
     assert imported.exit_code == 0
     result = run(manifests, "--serial", "2030010100")
@@ -171,7 +171,7 @@ def test_export_reads_files_directories_and_stdin(tmp_path: Path) -> None:
     records = yaml.safe_dump(address("www"))
     assert "www 300 IN A 192.0.2.1\n" in run(tmp_path, "-", stdin=records).stdout
     output = tmp_path / "zone"
-    assert run(tmp_path / "1.yaml", "-", "--output", output, stdin=records).stdout == ""
+    assert run(tmp_path / "1.yaml", "-", "--output-file", output, stdin=records).stdout == ""
     assert "www 300 IN A 192.0.2.1\n" in output.read_text()
 
 

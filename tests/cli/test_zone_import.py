@@ -291,10 +291,10 @@ def test_limit_imports_the_first_record_sets_and_counts_the_rest() -> None:
 
 def test_strict_writes_nothing_when_records_are_skipped(tmp_path: Path) -> None:
     output = tmp_path / "manifests.yaml"
-    result = run(ZONES / "odd.zone", "--strict", "--output", output)
+    result = run(ZONES / "odd.zone", "--strict", "--output-file", output)
     assert (result.exit_code, result.stdout, output.exists()) == (3, "", False)
     assert "no manifests written because of --strict" in result.stderr
-    assert run(ZONES / "small.zone", "--strict", "--output", output).exit_code == 0
+    assert run(ZONES / "small.zone", "--strict", "--output-file", output).exit_code == 0
     assert len(list(yaml.safe_load_all(output.read_text()))) == 19
 
 

@@ -75,7 +75,7 @@ def imported(path: Path, namespace: str, target: Path, limit: int | None) -> lis
     """Import a master file and return the RecordSets among the manifests."""
     limited = ["--limit", str(limit)] if limit else []
     run(
-        *("zone", "import", str(path), "--with-zone-class", "-n", namespace, "--output", str(target), *limited),
+        *("zone", "import", str(path), "--with-zone-class", "-n", namespace, "--output-file", str(target), *limited),
         code=PARTIAL_IMPORT,
     )
     manifests = yaml.load_all(target.read_text(), Loader=yaml.CSafeLoader)

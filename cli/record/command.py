@@ -1,0 +1,283 @@
+"""`dns-api record`: add, set, delete and list records without writing manifests."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Awaitable, Sequence
+from dataclasses import dataclass
+from typing import Annotated, Any, Final
+
+import typer
+from typer.core import TyperCommand
+
+from cli.api.connection import (
+    AllNamespacesOption,
+    CommandError,
+    ContextOption,
+    KubeconfigOption,
+    connect,
+    run_with_client,
+)
+from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
+from cli.record.changes import Change, ZoneEditor, apply_changes, discard_rejected, plan_changes, wait_for_changes
+from cli.record.store import get_zone, infer_zone, list_records, list_visible, relative_name
+from cli.record.values import InputError, parse_ttl, parse_type
+from cli.table import TableWriter
+from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests
+from controllers.api.group import ZONES
+from kube.client import Client
+from kube.errors import AlreadyExists, Conflict
+from zonemodel.name import is_at_or_below
+
+FIELD_MANAGER: Final = "dns-api-record"
+MAX_ATTEMPTS: Final = 10
+PROGRESS_DELAY_S: Final = 3
+
+ForceOption = Annotated[
+    bool, typer.Option("--force", help="Also change objects that a GitOps tool or an update key manages.")
+]
+TtlOption = Annotated[
+    str | None, typer.Option(metavar="DURATION", help="TTL, such as 300, 5m or 1h. Default: unchanged, or 5m.")
+]
+VALUES_ARGUMENT: Final = typer.Argument(
+    metavar="VALUE...", help="Record data, such as 10 mail.example.com. To give several such records, quote each one."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class CommonFlags:
+    output: OutputFormatOption = OutputFormat.TABLE
+    namespace: Annotated[
+        str | None,
+        typer.Option(
+            "--namespace", "-n", metavar="NAME", help="Namespace to use. Default: search all that you can read."
+        ),
+    ] = None
+    kubeconfig: KubeconfigOption = None
+    context: ContextOption = None
+
+    def includes(self, obj: Manifest) -> bool:
+        return self.namespace in (None, obj["metadata"]["namespace"])
+
+    def print_list(self, objects: Sequence[Manifest], rows: Sequence[Sequence[str]], if_empty: str) -> None:
+        if self.output is not OutputFormat.TABLE:
+            print_objects(objects, self.output)
+        else:
+            typer.echo("\n".join(TableWriter().format_rows(rows)) if objects else if_empty, err=not objects)
+
+
+@dataclass(frozen=True, slots=True)
+class WriteFlags(CommonFlags):
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Check the change without making it. Add -o yaml to print manifests.")
+    ] = False
+    wait: Annotated[bool, typer.Option(help="Wait until the change is served.")] = True
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait.")] = "2m"
+
+    def __post_init__(self) -> None:
+        parse_duration(self.timeout, "--timeout")
+
+    @property
+    def timeout_s(self) -> float:
+        return parse_duration(self.timeout, "--timeout")
+
+    def require_namespace(self, obj: Manifest, subject: str) -> None:
+        if not self.includes(obj):
+            raise CommandError(f"{subject} belongs to namespace {obj['metadata']['namespace']}; change or omit -n")
+
+    def report(self, line: str) -> None:
+        """Print a message, keeping standard output free for manifests if they are requested."""
+        typer.echo(line, err=self.output is not OutputFormat.TABLE)
+
+    def print_manifests(self, objects: Sequence[Manifest]) -> None:
+        """Print objects without the fields that the server sets, ready to be committed."""
+        if self.output is not OutputFormat.TABLE:
+            typer.echo(dump_manifests(list(map(_declared_fields, objects)), ManifestFormat(self.output)), nl=False)
+
+
+def _declared_fields(obj: Manifest) -> Manifest:
+    annotations = dict(obj["metadata"].get("annotations", {}))
+    annotations.pop("kubectl.kubernetes.io/last-applied-configuration", None)
+    found = obj["metadata"] | {"annotations": annotations}
+    metadata = {key: found[key] for key in ("name", "namespace", "labels", "annotations") if found.get(key)}
+    return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj["spec"]}
+
+
+async def with_progress(waiting: Awaitable[list[str]]) -> list[str]:
+    notice = "waiting for the provider; Ctrl-C stops waiting but keeps the change"
+    timer = asyncio.get_running_loop().call_later(PROGRESS_DELAY_S, lambda: typer.echo(notice, err=True))
+    try:
+        return await waiting
+    finally:
+        timer.cancel()
+
+
+def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandError:
+    outcome = "was rejected" if discarded else "is saved but has not taken effect; see `dns-api doctor`"
+    return CommandError("\n  ".join([f"the change {outcome}", *problems]))
+
+
+@dataclass(frozen=True, slots=True)
+class RecordArguments:
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Full name, or an IP address for its reverse name.")]
+    kind: Annotated[str, typer.Argument(metavar="TYPE", help="Record type, such as A, CNAME, MX or TXT.")]
+    zone: Annotated[
+        str | None,
+        typer.Option(metavar="[NAMESPACE/]ZONE", help="Zone, which allows a relative NAME. Default: the closest one."),
+    ] = None
+    force: ForceOption = False
+
+
+class _RecordCommand(TyperCommand):
+    """A command that reads the `-all` of an unquoted SPF policy as a value."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # Typer's context type is private.
+        return super().parse_args(ctx, ["\0-all" if each == "-all" else each for each in args])
+
+
+def group_values(kind: str, args: Sequence[str]) -> list[str]:
+    """Return one string per record. The arguments are either whole records or the fields of a single one."""
+    args = [each.removeprefix("\0") for each in args]
+    has_one_field = kind in ("A", "AAAA", "CNAME", "DNAME", "NS", "PTR") and "\\#" not in args
+    if has_one_field or len(args) == 1 or all(" " in each or each.startswith('"') for each in args):
+        return args
+    if kind not in ("TXT", "SPF"):  # Restore the quotes that the shell removed.
+        args = [f'"{each}"' if re.search(r"^$|[ ;()]", each) and '"' not in each else each for each in args]
+    return [" ".join(args)]
+
+
+def register(app: typer.Typer) -> None:
+    commands = typer.Typer(name="record", help="Add, set, delete and list records.", no_args_is_help=True)
+    for command in (add_command, set_command, delete_command, list_command):
+        commands.command(command.__name__.removesuffix("_command"), cls=_RecordCommand)(with_option_groups(command))
+    app.add_typer(commands)
+
+
+def add_command(
+    record: RecordArguments, values: Annotated[list[str], VALUES_ARGUMENT], *, ttl: TtlOption = None, flags: WriteFlags
+) -> None:
+    """Add a record and keep the existing ones.
+
+    Example: `dns-api record add nas.home.example A 192.0.2.5`
+    """
+    _edit("add", record, values, ttl, flags)
+
+
+def set_command(
+    record: RecordArguments,
+    values: Annotated[list[str] | None, VALUES_ARGUMENT] = None,
+    *,
+    ttl: TtlOption = None,
+    flags: WriteFlags,
+) -> None:
+    """Replace the values or the TTL of a name and type.
+
+    A CNAME also replaces the name's addresses, and an address replaces its CNAME. The name keeps resolving meanwhile.
+    """
+    _edit("set", record, values or [], ttl, flags)
+
+
+def delete_command(
+    record: RecordArguments, values: Annotated[list[str] | None, VALUES_ARGUMENT] = None, *, flags: WriteFlags
+) -> None:
+    """Delete the given values, or all values of a name and type."""
+    _edit("delete", record, values or [], None, flags)
+
+
+def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, flags: WriteFlags) -> None:
+    connection = connect(flags.kubeconfig, flags.context)
+    own = flags.namespace or connection.namespace
+
+    async def build(client: Client) -> list[Change]:
+        kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl)
+        zone = await (get_zone(client, record.zone, own) if record.zone else infer_zone(client, record.name, own))
+        namespace = own if flags.namespace or own != "default" else zone["metadata"]["namespace"]
+        editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=record.force)
+        name, values = relative_name(record.name, zone), group_values(kind, args)
+        if verb == "delete":
+            return editor.delete(name, kind, values)
+        if ttl and not values and (old := editor.find(name, kind)):
+            values = list(old.values)
+        return (editor.add if verb == "add" else editor.set)(name, kind, values, ttl_s)
+
+    async def write(client: Client, attempts: int) -> list[Change]:
+        changes = await build(client)
+        for each in changes:
+            flags.require_namespace(each.record.manifest, str(each.record))
+        try:
+            return changes if flags.dry_run else await apply_changes(client, changes, FIELD_MANAGER)
+        except (Conflict, AlreadyExists):
+            if attempts == 1:
+                raise
+            return await write(client, attempts - 1)
+
+    async def run(client: Client) -> int:
+        changes = await write(client, MAX_ATTEMPTS)
+        if flags.dry_run:
+            await _check_plan(client, changes)
+        elif flags.wait and (problems := await with_progress(wait_for_changes(client, changes, flags.timeout_s))):
+            raise wait_error(problems, discarded=len(changes) == 1 and bool(await discard_rejected(client, changes)))
+        lines = [line for each in reversed(changes) for line in each.format_lines()]
+        state = "is saved" if not flags.wait else "is served" if changes[0].new else "is deleted"
+        state = "is unchanged" if not lines else "would change (dry run)" if flags.dry_run else state
+        flags.report("\n".join([*lines, f"{changes[0].record} {state}"]))
+        flags.print_manifests([each.new.manifest for each in changes if each.new])
+        for each in changes if flags.dry_run and flags.output is not OutputFormat.TABLE else ():
+            if not each.new:
+                flags.report(f"remove the manifest of RecordSet {each.record.key}")
+        return 0
+
+    run_with_client(connection, run)
+
+
+async def _check_plan(client: Client, changes: Sequence[Change]) -> None:
+    if (report := await plan_changes(client, changes)) is None:
+        typer.echo("warning: no permission to check grants and conflicts with other namespaces", err=True)
+    elif report.counts["rejected"]:
+        raise CommandError("\n".join(["the change would be rejected", *report.format_lines()]))
+    else:
+        for result in filter(None, (zone.guard_result for zone in report.plan.zones)):
+            typer.echo(f"warning: {result.message}", err=True)
+
+
+def list_command(
+    name: Annotated[
+        str | None, typer.Argument(metavar="ZONE|NAME", help="Show only this zone, or this name and those below it.")
+    ] = None,
+    kind: Annotated[str | None, typer.Argument(metavar="TYPE", help="Show only this type.")] = None,
+    zone: Annotated[str | None, typer.Option(metavar="[NAMESPACE/]ZONE", help="Show only this zone.")] = None,
+    all_namespaces: AllNamespacesOption = False,
+    *,
+    flags: CommonFlags,
+) -> None:
+    """List records with their status and what manages them."""
+    connection = connect(flags.kubeconfig, flags.context)
+    own = flags.namespace or connection.namespace
+
+    async def show(client: Client) -> int:
+        text, subtree, wanted = zone or name, name if zone else None, kind and parse_type(kind)
+        try:
+            zones = [await get_zone(client, text, own)] if text else await list_visible(client, ZONES, own)
+        except InputError:
+            if zone or not name:
+                raise
+            zones, subtree = [await infer_zone(client, name, own)], name
+        top = relative_name(subtree, zones[0]) if subtree else "@"
+        records = [
+            each
+            for each in await list_records(client, zones, own)
+            if (top == "@" or is_at_or_below(each.name, top))
+            and wanted in (None, each.type)
+            and (all_namespaces or flags.includes(each.manifest))
+        ]
+        rows = [("NAME", "TYPE", "TTL", "STATUS", "MANAGED BY", "VALUE")]
+        rows += (
+            (each.fqdn, each.type, str(each.ttl or "-"), each.status, each.owner.name if each.owner else "-", value)
+            for each in records
+            for value in each.values or [f"alias {each.alias}"]
+        )
+        flags.print_list([each.manifest for each in records], rows, "no records found; see `dns-api record add --help`")
+        return 0
+
+    run_with_client(connection, show)

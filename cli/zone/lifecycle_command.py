@@ -1,0 +1,220 @@
+"""`dns-api zone create`, `list` and `delete`, and `dns-api dnssec enable` and `disable`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Annotated, Final
+
+import typer
+
+from cli.api.conditions import DeletionGoal, WaitState
+from cli.api.connection import AllNamespacesOption, CommandError, connect, run_with_client
+from cli.backup import dnssec_status
+from cli.record.changes import Change, apply_changes, is_rejected, is_served, wait_for
+from cli.record.command import FIELD_MANAGER, CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
+from cli.record.store import find_owner, get_zone, list_records, list_visible, summarize_status
+from cli.record.values import parse_domain
+from cli.zone.lifecycle import build_zone, class_key, create_zone, delete_dedicated_class, zones_of_class
+from cli.zone.manifests import Manifest, zone_ref_key
+from controllers.api.group import ZONE_CLASSES, ZONES
+from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
+from kube.client import Client
+from kube.objects import ObjectKey
+from kube.text import pluralize
+from zonemodel.name import ancestors
+
+ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="Domain, network or [NAMESPACE/]NAME of the Zone.")]
+WholeClassOption = Annotated[
+    bool, typer.Option("--whole-class", help="Also change the other Zones that use the same ZoneClass.")
+]
+HEADER: Final = ("DOMAIN", "NAMESPACE", "PROVIDER", "CLASS", "RECORD SETS", "DNSSEC", "STATUS")
+
+
+def create_command(
+    name: Annotated[
+        str, typer.Argument(metavar="DOMAIN", help="Domain, or a network such as 192.0.2.0/24 for a reverse zone.")
+    ],
+    zone_class: Annotated[
+        str | None,
+        typer.Option(metavar="[NAMESPACE/]NAME", help="ZoneClass. Default: the only usable one, or a new hosted one."),
+    ] = None,
+    name_server: Annotated[
+        list[str] | None,
+        typer.Option(metavar="NAME[=ADDRESS,...]", help="Name server for a new hosted ZoneClass. Repeatable."),
+    ] = None,
+    dnssec: Annotated[bool, typer.Option("--dnssec", help="Sign the zone.")] = False,
+    *,
+    flags: WriteFlags,
+) -> None:
+    """Create a zone and wait until it is served.
+
+    The Zone goes into the context's namespace unless you set --namespace.
+    """
+    if zone_class and name_server:
+        raise typer.BadParameter("cannot be combined with --zone-class", param_hint="--name-server")
+    connection = connect(flags.kubeconfig, flags.context)
+    namespace = flags.namespace or connection.namespace
+
+    async def create(client: Client) -> int:
+        domain, zones = parse_domain(name), await list_visible(client, ZONES, namespace)
+        same = (each for each in zones if each["spec"]["domainName"] == domain)
+        if existing := next((each for each in same if each["metadata"]["namespace"] == namespace), None):
+            if zone_class or name_server or dnssec:
+                fix = f"run `dns-api dnssec enable {domain}`" if dnssec else f"edit ZoneClass {class_key(existing)}"
+                raise CommandError(f"zone {domain} already exists; to change it, {fix}")
+            zone, manifests = existing, [existing]
+            flags.report(f"zone {domain} already exists")
+        else:
+            manifests = await build_zone(
+                client, domain, namespace, zone_class=zone_class, name_servers=name_server or (), dnssec=dnssec
+            )
+            zone = await create_zone(client, manifests, dry_run=flags.dry_run)
+            verb, new = "would create" if flags.dry_run else "created", "the new " if manifests[1:] else ""
+            flags.report(f"{verb} Zone {ObjectKey.parse(zone)} with {new}ZoneClass {class_key(zone)}")
+        if flags.wait and not flags.dry_run:
+            check = _is_signed if dnssec else is_served
+            problems = await with_progress(wait_for(client, ZONES, [zone], check, flags.timeout_s))
+            zone = await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
+            if discarded := bool(problems) and not existing and is_rejected(zone):
+                await _delete(client, zone, flags)
+            if problems:
+                raise wait_error(problems, discarded=discarded)
+            servers = " ".join(zone["status"].get("nameServers", ()))
+            flags.report(f"zone {domain} is served by {servers or 'its provider'}")
+            domains = {each["spec"]["domainName"] for each in zones}
+            if servers and not existing and (parent := next(filter(domains.__contains__, ancestors(domain)), None)):
+                flags.report(f"delegate it with `dns-api record set {domain} NS {servers} --zone {parent}`")
+            _report_dnssec(zone, flags)
+        flags.print_manifests(manifests)
+        return 0
+
+    run_with_client(connection, create)
+
+
+def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFlags) -> None:
+    """List zones with their provider and status."""
+    connection = connect(flags.kubeconfig, flags.context)
+    namespace = flags.namespace or connection.namespace
+
+    async def show(client: Client) -> int:
+        zones = [
+            each for each in await list_visible(client, ZONES, namespace) if all_namespaces or flags.includes(each)
+        ]
+        counts = Counter(zone_ref_key(each.manifest) for each in await list_records(client, zones, namespace))
+        rows = []
+        for zone in zones:
+            spec, key = zone["spec"], ObjectKey.parse(zone)
+            setup = spec["provider"]["name"].partition(".")[0], class_key(zone).name
+            state = str(counts[key]), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
+            rows.append((spec["domainName"], key.namespace, *setup, *state))
+        flags.print_list(zones, [HEADER, *sorted(rows)], "no zones found; create one with `dns-api zone create DOMAIN`")
+        return 0
+
+    run_with_client(connection, show)
+
+
+def delete_command(
+    name: ZoneArgument,
+    with_records: Annotated[bool, typer.Option("--with-records", help="Also delete all of its records.")] = False,
+    force: ForceOption = False,
+    *,
+    flags: WriteFlags,
+) -> None:
+    """Delete a zone.
+
+    The ZoneClass that `zone create` made for it is deleted too, unless you set --no-wait.
+    """
+    connection = connect(flags.kubeconfig, flags.context)
+    namespace = flags.namespace or connection.namespace
+
+    async def delete(client: Client) -> int:
+        zone = await get_zone(client, name, namespace)
+        subject, records = f"zone {zone['spec']['domainName']}", await list_records(client, [zone], namespace)
+        flags.require_namespace(zone, subject)
+        for label, owner in [(subject, find_owner(zone)), *((str(each), each.owner) for each in records)]:
+            if owner:
+                owner.require_editable(label, force)
+        content = pluralize(len(records), "record set")
+        if records and not with_records:
+            raise CommandError(f"{subject} has {content}; to delete everything, add --with-records")
+        await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
+        if not flags.dry_run:
+            await apply_changes(client, [Change(each, None) for each in records], FIELD_MANAGER)
+            await _delete(client, zone, flags)
+        verb = "would delete" if flags.dry_run else "deleted" if flags.wait else "deleting"
+        flags.report(f"{verb} {subject} and {content}")
+        flags.print_manifests([])
+        return 0
+
+    run_with_client(connection, delete)
+
+
+async def _delete(client: Client, zone: Manifest, flags: WriteFlags) -> None:
+    await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+    if flags.wait:
+        if problems := await with_progress(wait_for(client, ZONES, [zone], DeletionGoal().evaluate, flags.timeout_s)):
+            raise wait_error(problems)
+        await delete_dedicated_class(client, zone)
+
+
+def enable_command(
+    name: ZoneArgument, whole_class: WholeClassOption = False, force: ForceOption = False, *, flags: WriteFlags
+) -> None:
+    """Start signing a hosted zone."""
+    _set_dnssec(name, flags, enabled=True, whole_class=whole_class, force=force)
+
+
+def disable_command(
+    name: ZoneArgument, whole_class: WholeClassOption = False, force: ForceOption = False, *, flags: WriteFlags
+) -> None:
+    """Stop signing a zone after its DS records are gone."""
+    _set_dnssec(name, flags, enabled=False, whole_class=whole_class, force=force)
+
+
+def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: bool, force: bool) -> None:
+    connection = connect(flags.kubeconfig, flags.context)
+
+    async def run(client: Client) -> int:
+        zone = await get_zone(client, name, flags.namespace or connection.namespace)
+        flags.require_namespace(zone, f"zone {name}")
+        if (provider := zone["spec"]["provider"]["name"]) != HOSTED:
+            raise CommandError(f"zone {name} uses {provider}; dns-api signs only hosted zones, so ask that provider")
+        key = class_key(zone)
+        found = await client.get(ZONE_CLASSES, **key._asdict())
+        if found["spec"]["parameters"].get("dnssec", {}).get("enabled", False) != enabled:
+            if (owner := find_owner(found)) and not flags.dry_run:
+                owner.require_editable(f"ZoneClass {key}", force)
+            if not whole_class and len(zones := await zones_of_class(client, found)) > 1:
+                names = ", ".join(each["spec"]["domainName"] for each in zones)
+                raise CommandError(f"ZoneClass {key} sets DNSSEC for {names}; to change them all, add --whole-class")
+            patch = {"spec": {"parameters": {"dnssec": {"enabled": enabled}}}}
+            found = await client.patch_merge(ZONE_CLASSES, patch, **key._asdict(), dry_run=flags.dry_run)
+        verb = "would be" if flags.dry_run else "is"
+        flags.report(f"DNSSEC {verb} {'enabled' if enabled else 'disabled'} in ZoneClass {key}")
+        if flags.wait and not flags.dry_run:
+            check = _is_signed if enabled else _is_disabling
+            if problems := await with_progress(wait_for(client, ZONES, [zone], check, flags.timeout_s)):
+                raise wait_error(problems)
+            _report_dnssec(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()), flags)
+        flags.print_manifests([found])
+        return 0
+
+    run_with_client(connection, run)
+
+
+def _is_signed(zone: Manifest | None) -> WaitState:
+    status, state = dnssec_status(zone or {}), is_served(zone)
+    if status.get("phase") == "Error":
+        return WaitState(False, status["nextAction"], terminal=True)
+    return WaitState(not _is_disabling(zone).reached, "not signed yet") if state.reached else state
+
+
+def _is_disabling(zone: Manifest | None) -> WaitState:
+    status = dnssec_status(zone or {})
+    return WaitState(status.get("phase") in (None, "Disabling"), status.get("nextAction", ""))
+
+
+def _report_dnssec(zone: Manifest, flags: WriteFlags) -> None:
+    if status := dnssec_status(zone):
+        flags.report(f"DNSSEC phase {status['phase']}: {status['nextAction']}")
+        flags.report(f"follow it with `dns-api dnssec status {zone['spec']['domainName']}`")

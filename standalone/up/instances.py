@@ -1,0 +1,95 @@
+"""The current user's running `dns-api up` processes.
+
+Each one locks a file that contains the path of its kubeconfig. The kernel releases the lock if the process dies.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import tempfile
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from kube.config import KubeconfigFiles, find_files, is_cluster_configured, is_own_file
+from kube.errors import ConfigError
+from kube.transport import WarningHandler
+
+UP_CONTEXT: Final = "dns-api-up"
+"""The `--context` value that selects the local process."""
+DEFAULT_KUBECONFIG: Final = Path(".dns-api/kubeconfig")
+
+
+def _directory() -> Path:
+    return Path(os.environ.get("XDG_STATE_HOME") or Path("~/.local/state").expanduser()) / "dns-api/running"
+
+
+def _is_trusted(path: Path) -> bool:
+    with suppress(OSError):
+        return is_own_file(path.lstat()) and path.parent.lstat().st_uid == os.geteuid()
+    return False
+
+
+@contextmanager
+def register_instance(kubeconfig: Path) -> Iterator[None]:
+    """Make this process discoverable, unless its user has no writable home directory."""
+    with ExitStack() as stack:
+        with suppress(OSError, RuntimeError):
+            directory = _directory()
+            # Under `sudo -E`, root must not create directories in another user's home.
+            if next(each for each in directory.absolute().parents if each.exists()).stat().st_uid in (0, os.geteuid()):
+                directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+                descriptor, name = tempfile.mkstemp(dir=directory)
+                stack.callback(os.close, descriptor)
+                stack.callback(Path(name).unlink, missing_ok=True)
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                os.write(descriptor, bytes(kubeconfig.resolve()))
+        yield
+
+
+def find_running() -> list[Path]:
+    """Return the kubeconfig of each running process, and remove the entries of those that crashed."""
+    found = []
+    with suppress(OSError, RuntimeError):
+        for entry in filter(_is_trusted, _directory().iterdir()):
+            with suppress(OSError), entry.open("rb") as file:
+                if content := file.read():  # An empty entry may not be locked yet.
+                    try:
+                        fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                        entry.unlink()
+                    except BlockingIOError:
+                        found.append(Path(os.fsdecode(content)))
+    return sorted(filter(_is_trusted, found))
+
+
+def select_files(kubeconfig: Path | None, context: str | None, warn: WarningHandler) -> KubeconfigFiles | None:
+    """Extend `find_files` with a local process, if it is requested or no cluster is configured. Raises ConfigError."""
+    if kubeconfig or (context != UP_CONTEXT and (context or os.environ.get("KUBECONFIG"))):
+        return find_files(kubeconfig, os.environ)
+    running = find_running()
+    if context is None and is_cluster_configured():
+        files = find_files(None, os.environ)
+        if running or _is_trusted(DEFAULT_KUBECONFIG):
+            warn(f"using {files.origin if files else 'the cluster'}; for your `dns-api up`, add --context {UP_CONTEXT}")
+        return files
+    if _is_trusted(DEFAULT_KUBECONFIG) and (not running or DEFAULT_KUBECONFIG.resolve() in running):
+        running = [DEFAULT_KUBECONFIG]
+    elif os.path.lexists(DEFAULT_KUBECONFIG):
+        reason = "its server is stopped" if _is_trusted(DEFAULT_KUBECONFIG) else "another user could have written it"
+        warn(f"ignoring {DEFAULT_KUBECONFIG} because {reason}; to use it, set --kubeconfig")
+    if len(running) > 1:
+        choices = "".join(f"\n  --kubeconfig {each}" for each in running)
+        raise ConfigError(f"several `dns-api up` processes are running; select one with:{choices}")
+    if not running:
+        problem = "no local server found" if context else "no API server configured in KUBECONFIG or ~/.kube/config"
+        raise ConfigError(f"{problem}\n  start a local server with `dns-api up`, or set --kubeconfig")
+    return KubeconfigFiles((running[0],), f"{running[0]} from `dns-api up`", discovered=True)
+
+
+def selection_flag(kubeconfig: Path) -> list[str]:
+    """Return the arguments that a command needs to reach the running process with this kubeconfig."""
+    if find_running() != [kubeconfig.resolve()]:
+        return ["--kubeconfig", str(kubeconfig.resolve())]
+    return ["--context", UP_CONTEXT] if is_cluster_configured() else []

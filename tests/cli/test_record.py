@@ -1,0 +1,166 @@
+"""Tests for `dns-api record` and the commands that create, sign and delete zones."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import shlex
+from concurrent.futures import ThreadPoolExecutor, wait
+from typing import Any
+
+import dns.message
+import dns.query
+import pytest
+import yaml
+
+from cli.api.connection import CommandError
+from cli.record.changes import ZoneEditor, apply_changes, wait_for_changes
+from cli.record.command import group_values
+from cli.record.store import Record, find_owner, get_zone, list_records
+from cli.record.values import InputError, parse_domain, parse_value
+from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from kube.config import connect
+from kube.errors import Conflict
+from tests.cli.command import TIMEOUT_S, Cli
+from tests.cli.conftest import Up
+from tests.cli.manifest import to_yaml, zone_class
+from zonemodel.name import Fqdn, OwnerName
+from zonemodel.records import RecordType
+from zonemodel.records.rdata import format_rdata
+
+WWW = OwnerName("www")
+
+
+def resolve(up: Up, name: str, kind: str) -> list[str]:
+    reply = dns.query.tcp(dns.message.make_query(name, kind), up.dns[0], TIMEOUT_S, up.dns[1])
+    return sorted(f"{rrset.ttl} {each}" for rrset in reply.answer for each in rrset)
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("AAAA 2001:DB8:0::1 ::2", ["2001:db8::1", "::2"]),
+        ("CNAME Straße.Example", ["xn--strae-oqa.example."]),
+        ("MX '10 mail' '20 @'", ["10 mail.z.test.", "20 z.test."]),
+        ("MX 0 .", ["0 ."]),
+        ("HTTPS 1 . alpn=h2 port=8443", ['1 . alpn="h2" port="8443"']),
+        ("CAA 0 issue 'ca.test; a=b'", ['0 issue "ca.test; a=b"']),
+        ("NAPTR 1 2 S SIP '' a.test", ['1 2 "S" "SIP" "" a.test.']),
+        ("TXT 'v=DMARC1; p=none'", ['"v=DMARC1; p=none"']),
+        ("""TXT '"a" "b"'""", ['"a" "b"']),
+        (f"""TXT '"{"x" * 256}"'""", [f'"{"x" * 255}" "x"']),
+        (r"TYPE65280 '\#' 1 ff", [r"\# 1 ff"]),
+    ],
+)
+def test_values_are_read_as_typed_in_a_shell(line: str, expected: list[str]) -> None:
+    name, *args = shlex.split(line)
+    kind = RecordType(name)
+    assert [format_rdata(kind.code, parse_value(kind, each, "z.test")) for each in group_values(kind, args)] == expected
+
+
+def test_networks_become_reverse_zones() -> None:
+    assert parse_domain("192.0.2.0/24") == "2.0.192.in-addr.arpa"
+    assert parse_domain("2001:db8::/32") == "8.b.d.0.1.0.0.2.ip6.arpa"
+    with pytest.raises(InputError, match="multiple of 8"):
+        parse_domain("192.0.2.0/25")
+
+
+def test_each_command_returns_when_its_change_is_served(cli: Cli, up: Up, domain: str) -> None:
+    typed, name = f"Büro.{domain.upper()}.", f"xn--bro-hoa.{domain}"
+    cli.ok("zone", "create", f"{domain.upper()}.")
+    cli.ok("record", "add", typed, "a", "192.0.2.5", "--ttl", "1h")
+    cli.ok("record", "add", name, "A", "192.0.2.6", "192.0.2.5")
+    assert resolve(up, name, "A") == ["3600 192.0.2.5", "3600 192.0.2.6"]
+    assert "no such value" in cli.fails("record", "delete", name, "A", "192.0.2.7")
+    cli.ok("record", "delete", name, "A", "192.0.2.5")
+    cli.ok("record", "set", name, "A", "--ttl", "60")
+    assert resolve(up, name, "A") == ["60 192.0.2.6"]
+    cli.ok("record", "add", "@", "TXT", "v=spf1", "-all", "--zone", domain)
+    assert resolve(up, domain, "TXT") == ['300 "v=spf1 -all"']
+    assert cli.ok("record", "list", typed).split()[7:] == [name, "A", "60", "Programmed", "-", "192.0.2.6"]
+    assert cli.ok("zone", "list").split()[-3:] == ["2", "-", "Programmed"]
+    cli.ok("record", "delete", name, "A")
+    assert resolve(up, name, "A") == []
+    assert "--with-records" in cli.fails("zone", "delete", domain)
+    cli.ok("zone", "delete", domain, "--with-records")
+    assert cli.object("zones,recordsets,zoneclasses")["items"] == []
+
+
+def test_addresses_become_a_cname_without_an_outage(cli: Cli, up: Up, served_zone: str) -> None:
+    name = f"www.{served_zone}"
+    cli.ok("record", "add", name, "A", "192.0.2.5")
+    cli.ok("record", "add", name, "AAAA", "2001:db8::5")
+    assert "record set" in cli.fails("record", "add", name, "CNAME", "other.invalid")
+    assert f"- {name} 300 A " in cli.ok("record", "set", name, "CNAME", "other.invalid", "--dry-run")
+    with ThreadPoolExecutor() as pool:
+        command = pool.submit(cli.ok, "record", "set", name, "CNAME", "other.invalid")
+        while not wait([command], 0.005).done:
+            assert all(resolve(up, name, kind) for kind in ("A", "AAAA"))
+        command.result()
+    assert resolve(up, name, "A") == ["300 other.invalid."]
+
+
+def test_dry_run_prints_manifests_that_apply_accepts(cli: Cli, up: Up) -> None:
+    for kind, *args in (("zone", "create", "10.77.1.0/24"), ("record", "add", "10.77.1.5", "PTR", "nas.test")):
+        manifests = cli.ok(kind, *args, "--dry-run", "-o", "yaml")
+        assert json.loads(cli.ok(kind, "list", "-o", "json"))["items"] == []
+        cli.ok("apply", "-f", "-", stdin=manifests)
+        cli.ok("wait", "zones,recordsets")
+    assert resolve(up, "5.1.77.10.in-addr.arpa", "PTR") == ["300 nas.test."]
+    assert yaml.safe_load(cli.ok("record", "list", "-o", "yaml"))["items"][0]["spec"]["name"] == "5"
+
+
+def test_other_namespaces_are_refused_and_leave_nothing_behind(cli: Cli, served_zone: str) -> None:
+    other, add = cli.in_namespace("default"), ("record", "add", served_zone, "A", "192.0.2.5")
+    assert "NotAllowedByZone" in other.fails(*add, "--dry-run")
+    assert "was rejected" in other.fails(*add)
+    assert "NotAllowedByZone" not in other.ok("record", "list", served_zone)
+    assert "belongs to namespace" in other.fails("zone", "delete", served_zone)
+
+
+def test_dnssec_never_changes_other_zones_unasked(cli: Cli, up: Up, served_zone: str) -> None:
+    shared, signed = f"a-{served_zone}", f"b-{served_zone}"
+    assert "/class" in cli.ok("zone", "create", shared)
+    cli.ok("zone", "create", signed, "--dnssec")
+    assert resolve(up, signed, "DNSKEY")
+    assert "--whole-class" in cli.fails("dnssec", "enable", shared)
+    assert not resolve(up, shared, "DNSKEY")
+    cli.ok("dnssec", "enable", shared, "--whole-class")
+    assert resolve(up, shared, "DNSKEY")
+    cli.ok("apply", "-f", "-", stdin=to_yaml({**zone_class(), "metadata": {"name": "second"}}))
+    assert "several ZoneClasses" in cli.fails("zone", "create", f"c-{served_zone}")
+    for each in (served_zone, shared, signed):
+        cli.ok("zone", "delete", each)
+
+
+def test_only_a_concurrent_spec_change_is_a_conflict(up: Up, namespace: str, served_zone: str) -> None:
+    async def run() -> None:
+        async with connect(up.kubeconfig) as client:
+            zone = await get_zone(client, served_zone, namespace)
+            created = await apply_changes(client, ZoneEditor(zone, [], namespace).add(WWW, RecordType.A, ["192.0.2.1"]))
+            assert await wait_for_changes(client, created, TIMEOUT_S) == []
+            stale = ZoneEditor(zone, [created[0].record], namespace)
+            await apply_changes(client, stale.set(WWW, RecordType.A, ["192.0.2.2"]))
+            for changes in (stale.add(WWW, RecordType.A, ["192.0.2.3"]), stale.set(WWW, RecordType.CNAME, ["a.test"])):
+                with pytest.raises(Conflict):
+                    await apply_changes(client, changes)
+            assert [each.values for each in await list_records(client, [zone], namespace)] == [("192.0.2.2",)]
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("marks", "owner", "can_force"),
+    [
+        ({"labels": {MANAGED_BY_LABEL: ENDPOINT_MANAGER}}, "EndpointRecordSet", False),
+        ({"annotations": {"argocd.argoproj.io/tracking-id": "a"}}, "Argo CD", True),
+        ({"managedFields": [{"manager": "dns-api-up"}]}, "dns-api up -f", True),
+    ],
+)
+def test_managed_records_are_refused(marks: dict[str, Any], owner: str, can_force: bool) -> None:
+    manifest = {"metadata": {"namespace": "n", "name": "r", **marks}, "spec": {"name": WWW, "type": "A"}}
+    zone, records = {"spec": {"domainName": "z.test"}}, [Record(manifest, Fqdn("z.test"), find_owner(manifest))]
+    with pytest.raises(CommandError, match=f"managed by {owner}"):
+        ZoneEditor(zone, records, "n", force=not can_force).delete(WWW, RecordType.A)
+    if can_force:
+        assert ZoneEditor(zone, records, "n", force=True).delete(WWW, RecordType.A)
