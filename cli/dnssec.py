@@ -11,7 +11,6 @@ from typing import Annotated, Any, Final
 
 import dns.exception
 import dns.zonefile
-import orjson
 import typer
 
 from cli.api.connection import (
@@ -24,9 +23,10 @@ from cli.api.connection import (
     run_with_client,
 )
 from cli.backup import dnssec_status
-from cli.flags import OutputFormat, OutputFormatOption
+from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.key import find_zone
 from cli.table import TableWriter
+from cli.zone.lifecycle_command import disable_command, enable_command
 from controllers.api.group import DNSSEC_LABEL, DNSSEC_NAMESPACE, SECRETS, ZONES
 from controllers.providers.hosted.dnssec.keys import (
     ABANDON_ANNOTATION,
@@ -51,7 +51,9 @@ ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help="Name or domain of th
 
 
 def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="dnssec", help="Inspect signed zones and manage their keys.", no_args_is_help=True)
+    commands = typer.Typer(name="dnssec", help="Sign zones and manage their keys.", no_args_is_help=True)
+    commands.command("enable")(with_option_groups(enable_command))
+    commands.command("disable")(with_option_groups(disable_command))
     commands.command("status")(status_command)
     commands.command("rollover")(rollover_command)
     commands.command("import")(import_command)
@@ -83,8 +85,8 @@ def status_command(
             for each in zones
             if (status := dnssec_status(each))
         ]
-        if output is OutputFormat.JSON:
-            typer.echo(orjson.dumps(found, option=orjson.OPT_INDENT_2).decode())
+        if output is not OutputFormat.TABLE:
+            print_data(found, output)
         else:
             typer.echo("\n\n".join(map(_format_status, found)) or "No signed Zones found.")
         return int(any(each["phase"] == "Error" for each in found))
@@ -154,7 +156,7 @@ async def _get_signed(client: Client, name: str, namespace: str) -> dict[str, An
     key, _ = await find_zone(client, name, namespace)
     zone = await client.get(ZONES, namespace=key.namespace, name=key.name)
     if not dnssec_status(zone):
-        raise CommandError(f"Zone {key} is not signed; set spec.parameters.dnssec.enabled in its hosted ZoneClass")
+        raise CommandError(f"Zone {key} is not signed; run `dns-api dnssec enable {key}`")
     return zone
 
 

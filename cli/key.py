@@ -23,9 +23,11 @@ from cli.api.connection import (
 from cli.api.installation import find_up_address
 from cli.backup import SERVICES
 from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects
+from cli.record.store import get_zone
+from cli.record.values import parse_name
 from cli.table import TableWriter
 from controllers.api.condition import find_condition
-from controllers.api.group import API_VERSION, SECRETS, ZONES
+from controllers.api.group import API_VERSION, SECRETS
 from controllers.api.update_key import CHALLENGE_LABEL, UPDATE_KEYS, parse_update_key, tsig_name
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
@@ -161,18 +163,17 @@ def delete_command(
 
 async def find_zone(client: Client, text: str, default_namespace: str) -> tuple[ObjectKey, str]:
     """Return a Zone's key and, if the user can read the Zone, its domain."""
-    namespace, _, name = text.lower().rstrip(".").rpartition("/")
-    key = ObjectKey(namespace or default_namespace, name)
     try:
-        listing = await client.list(ZONES, namespace=key.namespace)
+        zone = await get_zone(client, text, default_namespace)
     except Forbidden:
+        namespace, _, name = parse_name(text).rpartition("/")
+        key = ObjectKey(namespace or default_namespace, name)
         typer.echo(f"warning: no permission to check that a Zone is named {key}; see `dns-api key list`", err=True)
         return key, ""
-    domains = {ObjectKey.parse(zone): zone["spec"]["domainName"] for zone in listing.items}
-    matches = [key] if key in domains else [each for each, domain in domains.items() if domain == name]
-    if len(matches) != 1:
-        raise CommandError(f"{len(matches) or 'no'} Zones match {key}; use NAMESPACE/NAME from `dns-api get zones -A`")
-    return matches[0], domains[matches[0]]
+    key = ObjectKey.parse(zone)
+    if key.namespace not in (default_namespace, text.partition("/")[0]):
+        raise CommandError(f"no Zones match {text} in namespace {default_namespace}; did you mean {key}?")
+    return key, zone["spec"]["domainName"]
 
 
 async def _find_server(client: Client) -> tuple[str, int]:

@@ -35,7 +35,7 @@ COMMANDS: Final = {
     "wait": ("cli.objects.wait", "Wait for a condition or for deletion."),
     "events": ("cli.objects.events", "List events."),
     "key": ("cli.key", "Manage keys for dynamic updates (RFC 2136)."),
-    "dnssec": ("cli.dnssec", "Inspect signed zones and manage their keys."),
+    "dnssec": ("cli.dnssec", "Sign zones and manage their keys."),
     "check-zone": ("cli.check_zone", "Check a zone file for errors."),
     "query": ("cli.query", "Query a name server, or compare two servers."),
     "verify": ("cli.verify", "Compare live DNS answers with a Zone's RecordSets."),

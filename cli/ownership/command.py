@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from cli.flags import OutputFormat, OutputFormatOption, print_data
 import asyncio
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
@@ -15,7 +14,7 @@ import dns.tsig
 import typer
 
 from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server
-from cli.flags import with_option_groups
+from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.ownership.report import (
     EXIT_AMBIGUOUS,
     collect_findings,

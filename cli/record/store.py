@@ -20,7 +20,7 @@ from controllers.api.endpoint import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import GROUP, RECORD_SETS, ZONES
+from controllers.api.group import DNSSEC_LABEL, RECORD_SETS, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
@@ -63,7 +63,7 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
     if labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER:
         key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
         return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
-    if f"{GROUP}/dnssec" in labels:
+    if DNSSEC_LABEL in labels:
         return Owner("DNSSEC signing", "change the child zone instead", True)
     for each in metadata.get("ownerReferences") or ():
         if each.get("controller"):
@@ -181,7 +181,7 @@ async def get_zone(client: Client, text: str, namespace: str) -> Manifest:
         each for each in zones if each["metadata"]["name"] == text or each["spec"]["domainName"] == parse_domain(text)
     ]
     if not matches:
-        raise InputError("zone", f"no Zone matches {text}; see `dns-api zone list`")
+        raise InputError("zone", f"no Zones match {text}; see `dns-api zone list`")
     return _choose(matches, namespace)
 
 
