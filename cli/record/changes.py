@@ -88,7 +88,7 @@ class ZoneEditor:
     def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
         old, rdatas = self.find(name, kind), self._parse(kind, values)
-        if not rdatas:
+        if not rdatas or "" in values:
             raise InputError("values", f"the {kind} record needs a value")
         if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
             raise InputError("values", f"a name can have only one {kind}; replace it with `record set`")
@@ -253,13 +253,13 @@ async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s:
     vacated = {each["spec"]["name"] for each in deleted}
 
     def check(obj: Manifest | None) -> WaitState:  # A replacement is in conflict until its predecessor is deleted.
-        return replace(is_served(obj), terminal=False) if obj and obj["spec"]["name"] in vacated else is_served(obj)
+        waiting = obj and obj["spec"]["name"] in vacated and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
+        return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
 
-    unserved, remaining = await asyncio.gather(
-        wait_for(client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s),
-        wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s),
+    unserved = await wait_for(
+        client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s
     )
-    return unserved + remaining
+    return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
 
 
 async def wait_for(

@@ -41,7 +41,7 @@ TtlOption = Annotated[
     str | None, typer.Option(metavar="DURATION", help="TTL, such as 300, 5m or 1h. Default: unchanged, or 5m.")
 ]
 VALUES_ARGUMENT: Final = typer.Argument(
-    metavar="VALUE...", help="Record data, such as 10 mail.example.com. To give several such records, quote each one."
+    metavar="VALUE", help="Record data, such as 10 mail.example.com. To give several such records, quote each one."
 )
 
 
@@ -130,17 +130,19 @@ class RecordArguments:
 
 
 class _RecordCommand(TyperCommand):
-    """A command that reads the `-all` of an unquoted SPF policy as a value."""
+    """A command that reads negative numbers and the `-all` of an unquoted SPF policy as values."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:  # Typer's context type is private.
-        return super().parse_args(ctx, ["\0-all" if each == "-all" else each for each in args])
+        values = [f"\0{each}" if re.fullmatch(r"-all|-[\d.]+m?", each) else each for each in args]
+        return super().parse_args(ctx, values)
 
 
 def group_values(kind: str, args: Sequence[str]) -> list[str]:
     """Return one string per record. The arguments are either whole records or the fields of a single one."""
     args = [each.removeprefix("\0") for each in args]
     has_one_field = kind in ("A", "AAAA", "CNAME", "DNAME", "NS", "PTR") and "\\#" not in args
-    if has_one_field or len(args) == 1 or all(" " in each or each.startswith('"') for each in args):
+    are_whole = all((" " in each and kind != "HINFO") or each.startswith('"') for each in args)
+    if has_one_field or len(args) == 1 or are_whole:
         return args
     if kind not in ("TXT", "SPF"):  # Restore the quotes that the shell removed.
         args = [f'"{each}"' if re.search(r"^$|[ ;()]", each) and '"' not in each else each for each in args]
@@ -190,7 +192,7 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
     own = flags.namespace or connection.namespace
 
     async def build(client: Client) -> list[Change]:
-        kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl)
+        kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl.removeprefix("\0"))
         zone = await (get_zone(client, record.zone, own) if record.zone else infer_zone(client, record.name, own))
         namespace = own if flags.namespace or own != "default" else zone["metadata"]["namespace"]
         editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=record.force)

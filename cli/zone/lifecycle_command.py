@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from typing import Annotated, Final
 
 import typer
@@ -11,12 +12,12 @@ from cli.api.conditions import DeletionGoal, WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, connect, run_with_client
 from cli.backup import dnssec_status
 from cli.record.changes import Change, apply_changes, is_rejected, is_served, wait_for
-from cli.record.command import FIELD_MANAGER, CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
-from cli.record.store import find_owner, get_zone, list_records, list_visible, summarize_status
+from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
+from cli.record.store import Record, find_owner, get_zone, list_records, list_visible, summarize_status
 from cli.record.values import parse_domain
 from cli.zone.lifecycle import build_zone, class_key, create_zone, delete_dedicated_class, zones_of_class
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
 from kube.objects import ObjectKey
@@ -138,9 +139,10 @@ def delete_command(
         if records and not with_records:
             raise CommandError(f"{subject} has {content}; to delete everything, add --with-records")
         await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
+        for each in {each.key.namespace: each for each in records}.values():
+            await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
         if not flags.dry_run:
-            await apply_changes(client, [Change(each, None) for each in records], FIELD_MANAGER)
-            await _delete(client, zone, flags)
+            await _delete(client, zone, flags, records)
         verb = "would delete" if flags.dry_run else "deleted" if flags.wait else "deleting"
         flags.report(f"{verb} {subject} and {content}")
         flags.print_manifests([])
@@ -149,8 +151,11 @@ def delete_command(
     run_with_client(connection, delete)
 
 
-async def _delete(client: Client, zone: Manifest, flags: WriteFlags) -> None:
+async def _delete(client: Client, zone: Manifest, flags: WriteFlags, records: Sequence[Record] = ()) -> None:
+    """Delete the Zone before its records, because the change guard would otherwise block them."""
     await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+    for each in records:
+        await apply_changes(client, [Change(each, None)])
     if flags.wait:
         if problems := await with_progress(wait_for(client, ZONES, [zone], DeletionGoal().evaluate, flags.timeout_s)):
             raise wait_error(problems)
@@ -206,7 +211,9 @@ def _is_signed(zone: Manifest | None) -> WaitState:
     status, state = dnssec_status(zone or {}), is_served(zone)
     if status.get("phase") == "Error":
         return WaitState(False, status["nextAction"], terminal=True)
-    return WaitState(not _is_disabling(zone).reached, "not signed yet") if state.reached else state
+    # The first step gets its time when every name server has the signed zone.
+    pending = _is_disabling(zone).reached or (status["phase"] == "Signing" and not status.get("nextActionTime"))
+    return WaitState(not pending, status.get("nextAction", "not signed yet")) if state.reached else state
 
 
 def _is_disabling(zone: Manifest | None) -> WaitState:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import shlex
+import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any
 
@@ -42,6 +43,7 @@ def resolve(up: Up, name: str, kind: str) -> list[str]:
         ("AAAA 2001:DB8:0::1 ::2", ["2001:db8::1", "::2"]),
         ("CNAME Straße.Example", ["xn--strae-oqa.example."]),
         ("MX '10 mail' '20 @'", ["10 mail.z.test.", "20 z.test."]),
+        ("HINFO 'a b' 'c d'", ['"a b" "c d"']),
         ("MX 0 .", ["0 ."]),
         ("HTTPS 1 . alpn=h2 port=8443", ['1 . alpn="h2" port="8443"']),
         ("CAA 0 issue 'ca.test; a=b'", ['0 issue "ca.test; a=b"']),
@@ -100,6 +102,22 @@ def test_addresses_become_a_cname_without_an_outage(cli: Cli, up: Up, served_zon
     assert resolve(up, name, "A") == ["300 other.invalid."]
 
 
+def test_record_of_a_service_names_its_source(cli: Cli, namespace: str, served_zone: str) -> None:
+    name = f"web.{served_zone}"
+    metadata = {"name": "web", "annotations": {"endpoint.dns.appthrust.io/hostnames": name}}
+    spec = {"type": "ExternalName", "externalName": "other.invalid"}
+    cli.ok(
+        "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
+    )
+    deadline = time.monotonic() + TIMEOUT_S
+    while "Programmed" not in cli.ok("record", "list", name):
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+    for args in (("record", "set", name, "A", "192.0.2.5"), ("zone", "delete", served_zone, "--with-records")):
+        assert f"managed by Service {namespace}/web" in cli.fails(*args, "--force")
+    cli.ok("delete", "service/web")
+
+
 def test_dry_run_prints_manifests_that_apply_accepts(cli: Cli, up: Up) -> None:
     for kind, *args in (("zone", "create", "10.77.1.0/24"), ("record", "add", "10.77.1.5", "PTR", "nas.test")):
         manifests = cli.ok(kind, *args, "--dry-run", "-o", "yaml")
@@ -120,6 +138,9 @@ def test_other_namespaces_are_refused_and_leave_nothing_behind(cli: Cli, served_
 
 def test_dnssec_never_changes_other_zones_unasked(cli: Cli, up: Up, served_zone: str) -> None:
     shared, signed = f"a-{served_zone}", f"b-{served_zone}"
+    offline = zone_class()
+    offline["spec"]["parameters"]["resolvers"] = [f"{up.dns[0]}:{up.dns[1]}"]
+    cli.ok("apply", "-f", "-", stdin=to_yaml(offline))
     assert "/class" in cli.ok("zone", "create", shared)
     cli.ok("zone", "create", signed, "--dnssec")
     assert resolve(up, signed, "DNSKEY")
@@ -127,7 +148,7 @@ def test_dnssec_never_changes_other_zones_unasked(cli: Cli, up: Up, served_zone:
     assert not resolve(up, shared, "DNSKEY")
     cli.ok("dnssec", "enable", shared, "--whole-class")
     assert resolve(up, shared, "DNSKEY")
-    cli.ok("apply", "-f", "-", stdin=to_yaml({**zone_class(), "metadata": {"name": "second"}}))
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class("second")))
     assert "several ZoneClasses" in cli.fails("zone", "create", f"c-{served_zone}")
     for each in (served_zone, shared, signed):
         cli.ok("zone", "delete", each)
