@@ -19,7 +19,7 @@ from cli.record.changes import ZoneEditor, apply_changes, wait_for_changes
 from cli.record.command import group_values
 from cli.record.store import Record, find_owner, get_zone, list_records
 from cli.record.values import InputError, parse_domain, parse_value
-from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
 from kube.config import connect
 from kube.errors import Conflict
 from tests.cli.command import TIMEOUT_S, Cli
@@ -104,8 +104,8 @@ def test_addresses_become_a_cname_without_an_outage(cli: Cli, up: Up, served_zon
 
 def test_record_of_a_service_names_its_source(cli: Cli, namespace: str, served_zone: str) -> None:
     name = f"web.{served_zone}"
-    metadata = {"name": "web", "annotations": {"endpoint.dns.appthrust.io/hostnames": name}}
-    spec = {"type": "ExternalName", "externalName": "other.invalid"}
+    metadata = {"name": "web", "annotations": {f"{ENDPOINT_GROUP}/hostnames": name, RETIREMENT_ANNOTATION: "disabled"}}
+    spec = {"type": "LoadBalancer", "ports": [{"port": 80}], "externalIPs": ["192.0.2.9"]}
     cli.ok(
         "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
     )
