@@ -102,9 +102,9 @@ test-kube: setup ## Run the tests against a real kube-apiserver and etcd
 test-kube-short: setup ## Run a subset of test-kube that takes a few minutes
 	@$(BIN)/python -m tests.cluster --short
 
-# These modules start no name server, so DNS_API_PURE_PYTHON has no effect on them.
-PLANE_INDEPENDENT := test_finished_answers test_fuzz test_guided_fuzz test_native_matcher test_persistent \
-	transfer/test_differences transfer/test_native_packing transfer/test_tsig
+# These modules start no name server or select its data plane, so DNS_API_PURE_PYTHON has no effect on them.
+PLANE_INDEPENDENT := test_broken_dnssec test_fuzz test_guided_fuzz test_native_bulk test_native_matcher test_native_parsers \
+	test_native_udp test_persistent test_zone_index transfer/test_diff transfer/test_native_packing transfer/test_tsig
 
 test-pure: setup ## Run the name server tests without the native data plane
 	@echo "==> name server tests in pure Python"
