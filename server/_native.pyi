@@ -46,6 +46,7 @@ class Tables:
         counted_types: Sequence[int],
         not_authoritative: tuple[int, bytes],
         not_ready: tuple[int, bytes],
+        not_implemented: tuple[int, bytes],
         threads: int,
         *,
         minimal_responses: bool = False,

@@ -11,7 +11,7 @@ from typing import Final
 import structlog
 
 from server._native import BulkZone, BulkZoneBuilder, Tables, read_records
-from server.answer.compose import NOT_AUTHORITATIVE, NOT_READY, ErrorResponse
+from server.answer.compose import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
 from server.answer.responder import META_TYPES
 from server.plane.index import NativeIndex
 from server.protocol.presentation import format_name
@@ -93,6 +93,7 @@ class NativeCatalog(Catalog):
             rdtype.COUNTED_TYPES,
             _encode_error(NOT_AUTHORITATIVE),
             _encode_error(NOT_READY),
+            _encode_error(NOTIMP),
             threads,
             minimal_responses=minimal_responses,
             rotate_addresses=rotate_addresses,

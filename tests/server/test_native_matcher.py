@@ -19,7 +19,7 @@ from server.answer.responder import AnswerPolicy
 from server.plane.factory import has_native
 from server.protocol.cookie import ServerCookies
 from server.protocol.edns import OptionHandler
-from server.protocol.wire import DeferredReply, Reply, Transport
+from server.protocol.wire import NOTIFY, UPDATE, DeferredReply, Reply, Transport
 from server.zone.catalog import Catalog
 from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
@@ -30,7 +30,7 @@ from tests.server.conftest import ZONES
 from tests.server.test_fuzz import queries
 from tests.server.test_long_referrals import zones_near_limit
 from zonemodel.name import WireName, from_labels
-from zonemodel.rdtype import ANY, NSEC, NSEC3, NSEC3PARAM, RRSIG
+from zonemodel.rdtype import ANY, COUNTED_TYPES, NSEC, NSEC3, NSEC3PARAM, RRSIG
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import read_zone_file
 
@@ -258,6 +258,15 @@ def test_malformed_options_and_nsid_fall_back_to_python(loaded_pair: MatcherPair
     assert loaded_pair.native.native.answer(packet, CLIENT, False) is None
 
 
+def test_unknown_opcodes_are_answered_natively(loaded_pair: MatcherPair) -> None:
+    for flags, opt in product(range(256), OPTS):
+        packet = make_query(zone_strategy.APEX, 6, opt, bytes((flags, flags)))
+        if flags & 0x80 or flags >> 3 in {NOTIFY, UPDATE}:
+            assert loaded_pair.native.native.answer(packet, CLIENT, False) is None
+        else:
+            loaded_pair.assert_native_response(packet)
+
+
 def test_matchers_agree_on_returned_cookie_and_after_secret_rotation() -> None:
     pair = MatcherPair()
     client = b"\0\x0a\0\x08cookie!!"
@@ -309,7 +318,7 @@ def test_native_query_counts_match_python() -> None:
         compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
     )
     for name in (zone_strategy.APEX, zone_strategy.OUTSIDE):
-        for qtype in (1, 6, 65280):
+        for qtype in (*COUNTED_TYPES, 256, 258, 65280):
             packet = make_query(name, qtype)
             Matcher(pair.python).answer(packet, CLIENT)
             NativeMatcher(pair.native).answer(packet, CLIENT)

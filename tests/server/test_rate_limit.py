@@ -67,6 +67,17 @@ def test_responses_over_limit_are_slipped_or_dropped(options: tuple[tuple[int, b
         assert server.read(lambda: (limiter_of(server).dropped, limiter_of(server).slipped)) == (3, 3)
 
 
+@pytest.mark.parametrize("cookies", [[], [dns.edns.GenericOption(dns.edns.OptionType.COOKIE, bytes(8))]])
+def test_slipped_responses_are_counted_by_the_rcode_sent(cookies: list[dns.edns.Option]) -> None:
+    query = dns.message.make_query("no.ent.test.", "A", options=cookies)
+    with run_in_thread(config(rate_limit=RateLimitConfig(responses_per_s=5, slip=1, exempt=NO_NETWORKS))) as server:
+        freeze_window(server)
+        slipped = dns.rcode.BADCOOKIE if cookies else dns.rcode.NOERROR
+        replies(server, query, 8)
+        server.wait_until(lambda: server.server.counters.udp[slipped] == 3, "three slipped responses")
+        server.wait_until(lambda: server.server.counters.udp[dns.rcode.NXDOMAIN] == 5, "five full responses")
+
+
 def test_limit_does_not_affect_other_response_kinds_or_tcp() -> None:
     with run_in_thread(config(rate_limit=LOW)) as server:
         freeze_window(server)

@@ -40,9 +40,20 @@ pub fn descend<'a>(apex: &[u8], name: &'a [u8]) -> impl Iterator<Item = &'a [u8]
     (0..count).rev().map(move |label| &name[usize::from(starts[label])..])
 }
 
+/// Compares names case-sensitively. Most names are so short that a call to `memcmp` costs more than the comparison.
+#[inline]
+pub fn is_same(a: &[u8], b: &[u8]) -> bool {
+    a.len() == b.len()
+        && match a.len() {
+            8..16 => a.first_chunk::<8>() == b.first_chunk() && a.last_chunk::<8>() == b.last_chunk(),
+            16..=32 => a.first_chunk::<16>() == b.first_chunk() && a.last_chunk::<16>() == b.last_chunk(),
+            _ => a == b,
+        }
+}
+
 /// Returns whether `name` is at or below `ancestor`. Both must be lowercase.
 pub fn is_within(name: &[u8], ancestor: &[u8]) -> bool {
-    suffixes(name).find(|suffix| suffix.len() <= ancestor.len()) == Some(ancestor)
+    suffixes(name).find(|suffix| suffix.len() <= ancestor.len()).is_some_and(|suffix| is_same(suffix, ancestor))
 }
 
 pub fn lowercase(name: &[u8]) -> Cow<'_, [u8]> {
@@ -74,7 +85,7 @@ pub fn hash(name: &[u8]) -> u32 {
 
 #[cfg(test)]
 mod tests {
-    use super::{is_within, leading_name};
+    use super::{is_same, is_within, leading_name};
 
     #[test]
     fn leading_name_rejects_malformed_compressed_and_long_names() {
@@ -83,6 +94,15 @@ mod tests {
         let long = [&b"\x01a".repeat(128)[..], b"\0rest"].concat();
         assert_eq!(leading_name(&long), None);
         assert_eq!(leading_name(&long[2..]).map(<[u8]>::len), Some(255));
+    }
+
+    #[test]
+    fn is_same_compares_every_byte() {
+        for (length, pos) in (0..40).flat_map(|length| (0..40).map(move |pos| (length, pos))) {
+            let mut other = [0; 40];
+            other[pos] = 1;
+            assert_eq!(is_same(&[0; 40][..length], &other[..length]), pos >= length);
+        }
     }
 
     #[test]

@@ -75,10 +75,8 @@ pub trait RecordWriter {
     /// Writes the type, class IN, TTL, RDLENGTH and RDATA. `rdata` must be uncompressed.
     fn put_after_owner(&mut self, rdtype: u16, ttl_s: u32, rdata: &[u8]) {
         let body = self.body();
-        body.extend_from_slice(&rdtype.to_be_bytes());
-        body.extend_from_slice(&[0, 1]);
-        body.extend_from_slice(&ttl_s.to_be_bytes());
-        body.extend_from_slice(&(rdata.len() as u16).to_be_bytes());
+        let fields = [rdtype, 1, (ttl_s >> 16) as u16, ttl_s as u16, rdata.len() as u16];
+        body.extend_from_slice(fields.map(u16::to_be_bytes).as_flattened());
         match compressible_names(rdtype) {
             Some((prefix_len, names)) => self.put_rdata(rdata, prefix_len, names),
             None => body.extend_from_slice(rdata),

@@ -41,7 +41,7 @@ pub struct Tables {
 impl Tables {
     #[new]
     #[pyo3(signature = (
-        payload_bytes, meta_types, counted_types, not_authoritative, not_ready, threads,
+        payload_bytes, meta_types, counted_types, not_authoritative, not_ready, not_implemented, threads,
         *, minimal_responses = false, rotate_addresses = false
     ))]
     #[allow(clippy::too_many_arguments)]
@@ -51,6 +51,7 @@ impl Tables {
         counted_types: Vec<u16>,
         not_authoritative: (u16, Vec<u8>),
         not_ready: (u16, Vec<u8>),
+        not_implemented: (u16, Vec<u8>),
         threads: usize,
         minimal_responses: bool,
         rotate_addresses: bool,
@@ -67,6 +68,7 @@ impl Tables {
                 qtypes: QtypeIndex::new(&counted_types),
                 not_authoritative: error_response(not_authoritative),
                 not_ready: error_response(not_ready),
+                not_implemented: error_response(not_implemented),
             };
             let shared = Arc::new(SharedCatalog::new(policy, Catalog::new()));
             let local = LocalMatcher {

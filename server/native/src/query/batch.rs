@@ -17,7 +17,8 @@ pub const BATCH_SIZE: usize = 64;
 /// Size of the ancillary data buffer in 64-bit words: enough for a `cmsghdr` and an `in6_pktinfo`.
 const CONTROL_WORDS: usize = 8;
 /// Bytes between buffers, so that they do not all start in the same CPU cache set.
-const PADDING: usize = 192;
+const PADDING: usize = 3 * CACHE_LINE_LEN;
+const CACHE_LINE_LEN: usize = 64;
 
 pub struct Batch {
     bytes: Box<[u8]>,
@@ -94,12 +95,6 @@ impl Batch {
         let length = (self.received[index].msg_len as usize).min(self.capacity);
         let start = index * (self.capacity + PADDING);
         (&mut self.bytes[start..start + self.capacity], length)
-    }
-
-    /// Iterates over the received datagrams.
-    pub fn packets(&self) -> impl Iterator<Item = &[u8]> {
-        let buffers = self.bytes.chunks(self.capacity + PADDING).zip(&self.received[..self.used]);
-        buffers.map(|(buffer, header)| &buffer[..(header.msg_len as usize).min(self.capacity)])
     }
 
     /// Returns the sender's address, or `None` for an unknown address family.
@@ -197,6 +192,24 @@ impl Batch {
             }
         }
         failed
+    }
+}
+
+/// Starts loading the first `lines` cache lines of a value into the CPU cache.
+pub fn prefetch<T: ?Sized>(value: &T, lines: usize) {
+    for line in 0..lines {
+        let offset = mem::size_of_val(value).min(line * CACHE_LINE_LEN);
+        let _address = ptr::from_ref(value).cast::<i8>().wrapping_add(offset);
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: the instruction is only a hint, and never faults.
+        unsafe {
+            std::arch::x86_64::_mm_prefetch(_address, std::arch::x86_64::_MM_HINT_T0)
+        };
+        #[cfg(target_arch = "aarch64")]
+        // SAFETY: as above.
+        unsafe {
+            std::arch::asm!("prfm pldl1keep, [{}]", in(reg) _address, options(nostack, readonly))
+        };
     }
 }
 

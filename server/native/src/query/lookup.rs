@@ -58,7 +58,7 @@ fn locate<'a>(zone: &'a Zone, name: &[u8], qtype: u16) -> (Match, Node<'a>) {
             return (Match::Dname, node);
         }
         let Some(child) = zone.existing(suffix) else {
-            return zone.existing(&wildcard(node.name)).map_or((Match::Missing, node), |node| (Match::Wildcard, node));
+            return zone.wildcard_below(node.name).map_or((Match::Missing, node), |node| (Match::Wildcard, node));
         };
         node = child;
         if node.has(NS) && (qtype != DS || suffix.len() < name.len()) {

@@ -4,13 +4,15 @@
 //! everything except ordinary class IN queries.
 #![forbid(unsafe_code)]
 
-use crate::name::{hash, leading_name, lowercase};
+use std::sync::Arc;
+
+use crate::name::{is_within, leading_name, MAX_NAME_LEN};
+use crate::query::batch::{prefetch, Batch};
 use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
 use crate::query::lookup::{Lookup, TRUNCATED};
 use crate::query::writer::Writer;
 use crate::record::{A, AAAA, OPT, SOA};
-use crate::table::nodes;
-use crate::table::{Catalog, QueryCounters, ThreadCounters};
+use crate::table::{Catalog, QueryCounters, ServedZone, ThreadCounters};
 
 const HEADER_LEN: usize = 12;
 const OPT_LEN: usize = 11;
@@ -18,6 +20,9 @@ const OPTION_HEADER_LEN: usize = 4;
 const UDP_DEFAULT_LIMIT: usize = 512;
 const TCP_LIMIT: usize = 65535;
 const RESPONSE: u16 = 0x8000;
+const QUERY: u8 = 0;
+pub const NOTIFY: u8 = 4;
+pub const UPDATE: u8 = 5;
 
 /// EDNS option codes that affect the response. Only COOKIE is answered natively.
 const NSID: u16 = 3;
@@ -25,14 +30,15 @@ const COOKIE: u16 = 10;
 const KEEPALIVE: u16 = 11;
 const PADDING: u16 = 12;
 
-/// The header and OPT parts of the extended RCODE BADCOOKIE (RFC 7873 section 8).
+/// The extended RCODE BADCOOKIE (RFC 7873 section 8), and its header and OPT parts.
+pub const BADCOOKIE: usize = 23;
 const BADCOOKIE_FLAGS: u16 = 7;
 const BADCOOKIE_UPPER: u8 = 1;
 
 /// Buffer size that fits any DNS message.
 pub const CAPACITY: usize = 65536;
 
-/// The response to a query outside all zones.
+/// The response to a query that no zone answers.
 pub struct ErrorResponse {
     pub flags: u16,
     /// The encoded Extended DNS Error option.
@@ -50,26 +56,23 @@ pub struct Policy {
     pub qtypes: QtypeIndex,
     pub not_authoritative: ErrorResponse,
     pub not_ready: ErrorResponse,
+    pub not_implemented: ErrorResponse,
     /// Counters for queries outside all zones.
     pub out_of_zone: ThreadCounters,
 }
 
 /// A mapping from QTYPE to counter index. Unlisted types share index 0.
 pub struct QtypeIndex {
-    low: [u8; 256],
+    indexes: Vec<u8>,
     count: usize,
 }
 
 impl QtypeIndex {
     /// Numbers the types from 1.
     pub fn new(types: &[u16]) -> Self {
-        let mut low = [0; 256];
-        for (position, qtype) in types.iter().enumerate() {
-            if let Some(index) = low.get_mut(usize::from(*qtype)) {
-                *index = position as u8 + 1;
-            }
-        }
-        QtypeIndex { low, count: types.len() + 1 }
+        let mut indexes = vec![0; types.iter().max().map_or(0, |qtype| usize::from(*qtype) + 1)];
+        (1..).zip(types).for_each(|(index, qtype)| indexes[usize::from(*qtype)] = index);
+        QtypeIndex { indexes, count: types.len() + 1 }
     }
 
     pub fn count(&self) -> usize {
@@ -77,7 +80,7 @@ impl QtypeIndex {
     }
 
     fn add(&self, counters: &QueryCounters, qtype: u16) {
-        counters.add(self.low.get(usize::from(qtype)).map_or(0, |index| usize::from(*index)));
+        counters.add(self.indexes.get(usize::from(qtype)).map_or(0, |index| usize::from(*index)));
     }
 }
 
@@ -91,6 +94,7 @@ pub struct Response {
 struct Query {
     /// Offset of the end of the question.
     end: usize,
+    opcode: u8,
     recursion_desired: bool,
     edns: bool,
     dnssec_ok: bool,
@@ -105,6 +109,14 @@ impl Query {
         let cookie = if self.cookie { OPTION_HEADER_LEN + COOKIE_LEN } else { 0 };
         let opt = if self.edns { OPT_LEN + cookie + extra } else { 0 };
         self.limit as isize - (self.end + opt) as isize
+    }
+}
+
+/// Returns the full RCODE of a native response.
+pub fn rcode(response: &[u8]) -> usize {
+    match u16::from(response[3] & 0xF) {
+        BADCOOKIE_FLAGS => BADCOOKIE,
+        rcode => rcode.into(),
     }
 }
 
@@ -131,10 +143,22 @@ fn rotate_addresses(response: &mut [u8], mut pos: usize, qtype: u16) {
     }
 }
 
+/// Copies the QNAME in lowercase. Working in whole blocks, past its end, takes only a few vector instructions.
+fn copy_qname<'a>(buffer: &[u8], length: usize, out: &'a mut [u8; MAX_NAME_LEN + 1]) -> &'a [u8] {
+    const BLOCK_LEN: usize = 32;
+    for start in (0..length).step_by(BLOCK_LEN) {
+        let mut block: [u8; BLOCK_LEN] =
+            *buffer[HEADER_LEN + start..].first_chunk().expect("buffer should fit any name");
+        block.make_ascii_lowercase();
+        out[start..start + BLOCK_LEN].copy_from_slice(&block);
+    }
+    &out[..length]
+}
+
 /// Per-thread state for answering queries.
 pub struct Matcher {
-    /// The last QNAME, in lowercase.
-    name: Vec<u8>,
+    /// Starts with the last QNAME, in lowercase.
+    name: [u8; MAX_NAME_LEN + 1],
     writer: Writer,
     thread: usize,
     /// The last query's cookie, or zeros if its length is not `COOKIE_LEN`.
@@ -145,7 +169,7 @@ pub struct Matcher {
 impl Matcher {
     pub fn new(thread: usize) -> Self {
         Matcher {
-            name: Vec::new(),
+            name: [0; MAX_NAME_LEN + 1],
             writer: Writer::default(),
             thread,
             query_cookie: [0; COOKIE_LEN],
@@ -153,14 +177,19 @@ impl Matcher {
         }
     }
 
-    /// Loads the nodes that a batch of queries will need into the CPU cache.
-    pub fn prefetch<'a>(catalog: &Catalog, packets: impl Iterator<Item = &'a [u8]>) {
-        let mut lookups = Vec::with_capacity(packets.size_hint().0);
-        lookups.extend(packets.filter_map(|packet| {
-            let name = lowercase(leading_name(packet.get(HEADER_LEN..)?)?);
-            Some((&catalog.find(&name, A)?.content.as_ref()?.nodes, hash(&name)))
+    /// Returns the segment that each query will probably read, and starts loading it.
+    ///
+    /// Following one level of pointers for the whole batch at a time lets the cache misses overlap.
+    pub fn prefetch<'a>(&mut self, catalog: &'a Catalog, batch: &mut Batch, count: usize) -> Vec<&'a [u8]> {
+        let mut served: Option<&ServedZone> = None;
+        let pointers = Vec::from_iter((0..count).map(|index| {
+            let (buffer, _) = batch.datagram(index);
+            let name = copy_qname(buffer, leading_name(&buffer[HEADER_LEN..])?.len(), &mut self.name);
+            served = served.filter(|zone| is_within(name, &zone.apex)).or_else(|| catalog.find(name, A));
+            Some(served?.content.as_ref()?.nodes.segment(name)).inspect(|pointer| prefetch(*pointer, 1))
         }));
-        nodes::prefetch(&lookups);
+        let segments = pointers.iter().map(|pointer| pointer.map_or(&[][..], Arc::as_ref));
+        segments.inspect(|segment| prefetch(*segment, 1)).collect()
     }
 
     /// Overwrites the query in `buffer[..length]` with its response. The buffer must fit any response.
@@ -175,12 +204,16 @@ impl Matcher {
         client: Option<Client>,
         stream: bool,
     ) -> Option<Response> {
-        let (mut query, qtype) = self.parse_query(policy, &buffer[..length], stream)?;
+        let (mut query, qtype) = Self::parse_query(policy, &buffer[..length], stream)?;
         if length > query.end + OPT_LEN {
             query.cookie =
                 self.parse_options(&catalog.cookies, &buffer[query.end + OPT_LEN..length], client?, stream)?;
         }
-        let served = catalog.find(&self.name, qtype);
+        if query.opcode != QUERY {
+            return Some(Response { length: self.put_error(buffer, &query, &policy.not_implemented, policy), query });
+        }
+        let name = copy_qname(buffer, query.end - HEADER_LEN - 4, &mut self.name);
+        let served = catalog.find(name, qtype);
         if served.is_none() && qtype == SOA && catalog.forward_soa {
             return None;
         }
@@ -192,9 +225,9 @@ impl Matcher {
             return Some(Response { length, query });
         };
         let (writer, dnssec) = (&mut self.writer, query.dnssec_ok && zone.is_signed);
-        writer.begin(&self.name, query.remaining(0).max(0) as usize);
+        writer.begin(name, query.remaining(0).max(0) as usize);
         let lookup = Lookup { zone, writer, qtype, dnssec, stream, minimal_responses: policy.minimal_responses };
-        let flags = lookup.run(catalog, &self.name);
+        let flags = lookup.run(catalog, name);
         let (body, counts) = if flags & TRUNCATED == 0 { (&*writer.body, writer.counts) } else { Default::default() };
         put_header(buffer, &query, flags, &counts);
         let end = query.end + body.len();
@@ -207,22 +240,21 @@ impl Matcher {
     }
 
     /// Parses the header, the question and the fixed part of OPT (RFC 1035 section 4.1, RFC 6891 section 6.1).
-    fn parse_query(&mut self, policy: &Policy, packet: &[u8], stream: bool) -> Option<(Query, u16)> {
+    fn parse_query(policy: &Policy, packet: &[u8], stream: bool) -> Option<(Query, u16)> {
         let header: &[u8; HEADER_LEN] = packet.get(..HEADER_LEN)?.try_into().ok()?;
-        if header[2] > 7 || header[4..11] != [0, 1, 0, 0, 0, 0, 0] || header[11] > 1 {
+        let opcode = header[2] >> 3; // Includes the QR bit.
+        if matches!(opcode, NOTIFY | UPDATE | 16..) || header[4..11] != [0, 1, 0, 0, 0, 0, 0] || header[11] > 1 {
             return None;
         }
-        leading_name(&packet[HEADER_LEN..])?.clone_into(&mut self.name);
-        self.name.make_ascii_lowercase();
-        let end = HEADER_LEN + self.name.len() + 4;
+        let end = HEADER_LEN + leading_name(&packet[HEADER_LEN..])?.len() + 4;
         let question = packet.get(end - 4..end)?;
         let qtype = u16::from_be_bytes([question[0], question[1]]);
         if question[2..] != [0, 1] || policy.meta_types.contains(&qtype) {
             return None;
         }
         let limit = if stream { TCP_LIMIT } else { UDP_DEFAULT_LIMIT };
-        let (recursion_desired, edns) = (header[2] & 1 == 1, header[11] == 1);
-        let mut query = Query { end, recursion_desired, edns, dnssec_ok: false, limit, cookie: false };
+        let (recursion_desired, edns) = (opcode == QUERY && header[2] & 1 == 1, header[11] == 1);
+        let mut query = Query { end, opcode, recursion_desired, edns, dnssec_ok: false, limit, cookie: false };
         if !edns {
             return (packet.len() == end).then_some((query, qtype));
         }
@@ -268,7 +300,12 @@ impl Matcher {
     }
 
     /// Replaces the last response with BADCOOKIE or TC, so that a real client can retry with a cookie or over TCP.
+    ///
+    /// Returns its length, or 0 if the opcode has no such response.
     pub fn slip(&self, buffer: &mut [u8], response: &Response, policy: &Policy) -> usize {
+        if response.query.opcode != QUERY {
+            return 0;
+        }
         let flags = if response.query.cookie { BADCOOKIE_FLAGS } else { TRUNCATED };
         put_header(buffer, &response.query, flags, &[0; 3]);
         let end = self.put_opt(buffer, response.query.end, &response.query, &[], policy);
@@ -301,14 +338,16 @@ impl Matcher {
             buffer[end + OPTION_HEADER_LEN..end + OPTION_HEADER_LEN + COOKIE_LEN].copy_from_slice(&self.cookie);
             end += OPTION_HEADER_LEN + COOKIE_LEN;
         }
-        buffer[end..end + option.len()].copy_from_slice(option);
+        if !option.is_empty() {
+            buffer[end..end + option.len()].copy_from_slice(option);
+        }
         end + option.len()
     }
 }
 
 /// Writes the flags and section counts, preserving the ID and QDCOUNT.
 fn put_header(buffer: &mut [u8], query: &Query, flags: u16, counts: &[u16; 3]) {
-    let first = RESPONSE | flags | if query.recursion_desired { 0x0100 } else { 0 };
+    let first = RESPONSE | u16::from(query.opcode) << 11 | flags | if query.recursion_desired { 0x0100 } else { 0 };
     buffer[2..4].copy_from_slice(&first.to_be_bytes());
     buffer[6..8].copy_from_slice(&counts[0].to_be_bytes());
     buffer[8..10].copy_from_slice(&counts[1].to_be_bytes());

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use crate::name::leading_name;
 use crate::query::batch::EventFd;
+use crate::query::matcher::{NOTIFY, UPDATE};
 use crate::table::rcu::lock;
 
 /// Number of queues for slow-path queries. The observers' queues follow them.
@@ -29,8 +30,8 @@ const SPARE_TIME_FACTOR: u32 = 9;
 pub fn miss_queue(packet: &[u8]) -> usize {
     let after_qtype = || packet.get(12 + leading_name(packet.get(12..)?)?.len() + 2..);
     match after_qtype().map(|rest| (packet[2] >> 3, packet[11], rest)) {
-        Some((4, ..)) => 0,                                       // NOTIFY
-        Some((5, ..)) => 1,                                       // UPDATE
+        Some((NOTIFY, ..)) => 0,
+        Some((UPDATE, ..)) => 1,
         Some((0, 0, [0, 1]) | (0, 1, [0, 1, 0, 0, 41, ..])) => 2, // Class IN, with at most an OPT record
         Some((0, 1 | 2, [0, 1, ..])) => 3,                        // TSIG
         Some((0, _, [0, 3, ..])) => 4,                            // Class CHAOS

@@ -161,7 +161,8 @@ impl Limiter {
         if self.exempt.iter().any(|network| network.contains(address)) {
             return None;
         }
-        let mut hash = self.seed ^ ((address.len() as u64) << 8) ^ response_kind(reply);
+        // The lowest byte is left to the address, so that another network cannot cancel out a difference in kind.
+        let mut hash = self.seed ^ ((address.len() as u64) << 8) ^ (response_kind(reply) << 16);
         for byte in &address[..bytes] {
             let product = u128::from(hash ^ u64::from(*byte)) * u128::from(HASH_MULTIPLIER);
             hash = (product as u64) ^ ((product >> 64) as u64) ^ HASH_MULTIPLIER;
@@ -208,7 +209,7 @@ mod tests {
             limiter.count(peer, &ANSWER);
         }
         assert!(limiter.is_limited("192.0.2.200".parse().unwrap(), &ANSWER));
-        assert!(!limiter.is_limited(peer, &NXDOMAIN));
+        assert!((0..=255).all(|first| !limiter.is_limited([first, 0, 2, 1].into(), &NXDOMAIN)));
         assert!(!limiter.is_limited("192.0.3.1".parse().unwrap(), &ANSWER));
         assert!(matches!(limiter.next_action(), RrlAction::Drop));
         assert!(matches!(limiter.next_action(), RrlAction::Slip));

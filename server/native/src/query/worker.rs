@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::query::batch::{self, Batch, EventFd, BATCH_SIZE};
 use crate::query::cookie::Client;
-use crate::query::matcher::{Matcher, Response, CAPACITY};
+use crate::query::matcher::{rcode, Matcher, Response, BADCOOKIE, CAPACITY};
 use crate::query::proxy;
 use crate::query::queue::{miss_queue, Event, Queues, MISS_QUEUES};
 use crate::query::rrl::{Limiter, Network, RrlAction};
@@ -22,6 +22,10 @@ pub const DURATION_BUCKETS: usize = 24;
 
 /// After a batch this large, skip poll(2) because more datagrams are probably waiting.
 const BUSY_BATCH_LEN: usize = 8;
+/// Queries to answer while the records for a later one are loaded from memory.
+const PREFETCH_DISTANCE: usize = 2;
+/// Cache lines in a typical segment of an unsigned zone.
+const PREFETCH_LINES: usize = 9;
 /// Bounds how long an idle worker keeps an old catalog alive.
 const POLL_TIMEOUT_MS: i32 = 1000;
 /// Consecutive socket errors tolerated while draining at shutdown.
@@ -30,7 +34,7 @@ const ERROR_BACKOFF: Duration = Duration::from_millis(1);
 
 #[derive(Default)]
 pub struct Counts {
-    pub by_rcode: [AtomicU64; 16],
+    pub by_rcode: [AtomicU64; BADCOOKIE + 1],
     pub durations: [AtomicU64; DURATION_BUCKETS + 1],
     pub busy_ns: AtomicU64,
     pub dropped: AtomicU64,
@@ -180,11 +184,12 @@ impl WorkerLoop<'_> {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let (now_s, time_ns) = (now.as_secs() as u32, now.as_nanos() as u64);
         let (counts, policy, catalog) = (&self.state.counts, &self.shared.policy, self.view.catalog());
-        if received >= BUSY_BATCH_LEN {
-            Matcher::prefetch(catalog, batch.packets());
-        }
-        let mut by_rcode = [0u64; 16];
+        let segments = self.matcher.prefetch(catalog, batch, if received < BUSY_BATCH_LEN { 0 } else { received });
+        let mut by_rcode = [0u64; BADCOOKIE + 1];
         for index in 0..received {
+            if let Some(segment) = segments.get(index + PREFETCH_DISTANCE) {
+                batch::prefetch(*segment, PREFETCH_LINES);
+            }
             let Some(peer) = batch.peer(index) else { continue };
             let (datagram, end) = batch.datagram(index);
             let is_proxied = self.proxies.iter().any(|network| network.contains_ip(peer.ip()));
@@ -204,7 +209,6 @@ impl WorkerLoop<'_> {
                 });
                 continue;
             };
-            let rcode = buffer[3] & 0xF;
             let length = match self.sampler.check(buffer, &response, &self.matcher, catalog, client) {
                 None => response.length,
                 Some(RrlAction::Slip) => self.matcher.slip(buffer, &response, policy),
@@ -224,11 +228,11 @@ impl WorkerLoop<'_> {
                 counts.dropped.fetch_add(1, Ordering::Relaxed);
                 continue;
             }
+            by_rcode[rcode(buffer)] += 1;
             if is_proxied {
                 datagram.copy_within(start..start + length, 0);
             }
             batch.reply(index, length);
-            by_rcode[rcode as usize] += 1;
         }
         for (counter, count) in counts.by_rcode.iter().zip(by_rcode).filter(|(_, count)| *count > 0) {
             counter.fetch_add(count, Ordering::Relaxed);

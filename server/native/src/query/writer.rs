@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::name::{hash, is_within, lowercase, suffixes};
+use crate::name::{hash, is_same, is_within, lowercase, suffixes};
 use crate::record::RecordWriter;
 
 const HEADER_LEN: usize = 12;
@@ -64,7 +64,7 @@ impl Writer {
     ) -> Option<()> {
         let (start, mut count) = (self.body.len(), 0);
         for (ttl_s, rdata) in records {
-            if owner == self.qname {
+            if is_same(owner, &self.qname) {
                 self.body.extend((POINTER | HEADER_LEN as u16).to_be_bytes());
             } else {
                 self.put_name(owner);

@@ -10,7 +10,7 @@ pub mod zone;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use crate::name::{hash, suffixes, MAX_NAME_LEN};
+use crate::name::{hash, is_same, suffixes, MAX_NAME_LEN};
 use crate::query::cookie::Cookies;
 use crate::record::DS;
 use crate::table::nodes::Buckets;
@@ -84,7 +84,7 @@ impl Catalog {
     }
 
     pub fn get(&self, apex: &[u8]) -> Option<&ServedZone> {
-        self.zones.get(hash(apex)).iter().find(|zone| *zone.apex == *apex)
+        self.zones.get(hash(apex)).iter().find(|zone| is_same(&zone.apex, apex))
     }
 
     /// Adds, replaces or removes a zone.

@@ -6,11 +6,10 @@
 //! rrset   = type:u16 ttl:u32 length:u32 (rdlength:u16 rdata)*
 //! ```
 
-use std::hint::black_box;
 use std::iter;
 use std::sync::Arc;
 
-use crate::name::hash;
+use crate::name::{hash, is_same};
 use crate::record::{has_valid_names, NSEC3, RRSIG};
 
 const PAGE_LEN: usize = 128;
@@ -154,17 +153,6 @@ fn entries(segment: &[u8], min_hash: u32) -> impl Iterator<Item = (u32, &[u8])> 
     })
 }
 
-/// Reads the directories and then the nodes for several hashes. The tight loops let their cache misses overlap.
-pub fn prefetch(lookups: &[(&Nodes, u32)]) {
-    let touch = |bytes: &[u8]| black_box([0, 63.min(bytes.len().wrapping_sub(1))].map(|pos| bytes.get(pos).copied()));
-    for &(nodes, hash) in lookups {
-        touch(nodes.segments.get(hash));
-    }
-    for &(nodes, hash) in lookups {
-        touch(entries(nodes.segments.get(hash), hash).next().unwrap_or_default().1);
-    }
-}
-
 /// A reusable buffer that fills the segments of a table with nodes in ascending hash order.
 #[derive(Default)]
 pub struct SegmentWriter {
@@ -209,11 +197,16 @@ impl Nodes {
         Nodes { segments: Buckets::new(2 * nodes / MAX_SEGMENT_NODES + 1), len: 0 }
     }
 
+    /// Returns the pointer to the segment for a lowercase name, without reading it.
+    pub fn segment(&self, name: &[u8]) -> &Arc<[u8]> {
+        self.segments.get(hash(name))
+    }
+
     /// Looks up a lowercase name.
     pub fn get(&self, name: &[u8]) -> Option<Node<'_>> {
         let hash = hash(name);
         let candidates = entries(self.segments.get(hash), hash).take_while(|entry| entry.0 == hash);
-        candidates.map(|entry| Node::decode(entry.1)).find(|node| node.name == name)
+        candidates.map(|entry| Node::decode(entry.1)).find(|node| is_same(node.name, name))
     }
 
     /// Adds or replaces a node, or removes it if it has neither data nor children.

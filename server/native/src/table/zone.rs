@@ -26,6 +26,8 @@ pub struct Zone {
     common_proofs: Vec<(Vec<u8>, Vec<u8>, bool)>,
     /// A copy of the RRsets at the apex, which every query reads.
     apex_data: Box<[u8]>,
+    /// Saves a lookup for most nonexistent names.
+    has_apex_wildcard: bool,
 }
 
 impl Zone {
@@ -39,11 +41,16 @@ impl Zone {
             parameters: Vec::new(),
             common_proofs: Vec::new(),
             apex_data: Box::default(),
+            has_apex_wildcard: false,
         }
     }
 
     pub fn existing(&self, name: &[u8]) -> Option<Node<'_>> {
         self.nodes.get(name).filter(|node| node.exists())
+    }
+
+    pub fn wildcard_below(&self, name: &[u8]) -> Option<Node<'_>> {
+        (self.has_apex_wildcard || name.len() > self.apex.len()).then(|| self.existing(&wildcard(name)))?
     }
 
     pub fn apex_node(&self) -> Node<'_> {
@@ -146,6 +153,7 @@ impl Editor {
         let mut zone = self.zone;
         zone.chains.retain(|_, chain| chain.len > 0);
         zone.apex_data = zone.nodes.get(&zone.apex).unwrap_or_default().data.into();
+        zone.has_apex_wildcard = zone.existing(&wildcard(&zone.apex)).is_some();
         zone.is_signed = zone.apex_node().has(RRSIG);
         let published = zone.apex_node().get(NSEC3PARAM).into_iter().flat_map(|rrset| rrset.rdatas());
         let usable = published.filter(|rdata| rdata.starts_with(&[1, 0])).filter_map(hash_parameters);
