@@ -48,6 +48,7 @@ nav:
   - Records:
     - guides/endpoints.md
     - guides/dynamic-updates.md
+    - guides/history.md
     - guides/change-guard.md
     - guides/ownership.md
     - guides/withdrawals.md

@@ -21,6 +21,7 @@ from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
 from cli.zone.apply import apply_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
+from cli.zone.history_command import history_command, rollback_command
 from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
 from cli.zone.lifecycle_command import create_command, delete_command, list_command
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests, zone_ref_key
@@ -121,9 +122,11 @@ def register(app: typer.Typer) -> None:
 
 def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     """Build the command group. `export` calls `read_objects` when no manifest files are given."""
-    commands = typer.Typer(name="zone", help="Create, list, import and export zones.", no_args_is_help=True)
+    commands = typer.Typer(name="zone", help="Create, list, import, export and roll back zones.", no_args_is_help=True)
     for name, command in (("create", create_command), ("list", list_command), ("delete", delete_command)):
         commands.command(name)(with_option_groups(command))
+    commands.command("history")(with_option_groups(history_command))
+    commands.command("rollback")(with_option_groups(rollback_command))
     commands.command("import", help=_IMPORT_HELP)(with_option_groups(import_command))
 
     @commands.command("export", help=_EXPORT_HELP)

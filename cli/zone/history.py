@@ -82,8 +82,8 @@ def format_content(kind: str, content: Content | None) -> list[str]:
     if content is None:
         return []
     record = Record({"spec": content | {"type": kind}}, Fqdn(""))
-    options = [f"options {json.dumps(content['options'], sort_keys=True)}"] if content.get("options") else []
-    return [f"{record.ttl or '-'} {value}" for value in record.values] + options
+    options = [f"options={json.dumps(content['options'], sort_keys=True)}"] if content.get("options") else []
+    return [f"{record.ttl or '-'} {value}" for value in (*record.values, *options)]
 
 
 def guard_message(zone: Manifest) -> str:

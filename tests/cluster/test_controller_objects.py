@@ -24,6 +24,8 @@ def test_namespace_admin_cannot_write_controller_objects(programs: Path, tmp_pat
         for kind in ("HostedZone", "ZoneUnit"):
             manifest = forged(kind, zone(INTRUDER, "hosted", "other.test"), "203.0.113.66")
             assert POLICY in kubectl.fails("create", "--as=tenant", "-f", "-", stdin=json.dumps(manifest))
+        history = json.dumps(claim.manifest("ZoneHistory", "forged", {}))
+        assert POLICY in kubectl.fails("create", "--as=tenant", "-f", "-", stdin=history)
         for kind, patch in (
             ("hostedzone", {"spec": {"serial": 1}}),
             ("zoneunit", {"spec": {"parts": [1]}}),

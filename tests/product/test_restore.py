@@ -17,9 +17,11 @@ import dns.query
 import pytest
 
 from cli.backup import SERVICES
+from cli.zone.history import read_history
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from kube.config import connect
+from kube.objects import ObjectKey
 from standalone.store.database import FILE_NAME, Database
 from standalone.store.errors import DataDirUnusableError
 from tests.cli.command import Cli, Result
@@ -137,6 +139,8 @@ async def test_restore_into_new_installation_keeps_owners_and_generated_records(
     await owner.client.update(SERVICES, created | {"status": service["status"]}, subresource="status")
     poll_until(lambda: owner.rcode("app", "A") == "NOERROR", "the generated record")
     saved, names, serial = scenario.transfer(), set(await owner.names(RECORD_SETS)), owner.serial()
+    history = (await read_history(owner.client, ObjectKey(owner.namespace, ZONE))).revisions
+    assert history[-1].changes[-1].source
     assert (await run_cli(scenario.product, "backup", file)).code == 0
     scenario.product.stop()
 
@@ -153,6 +157,7 @@ async def test_restore_into_new_installation_keeps_owners_and_generated_records(
             assert await denied.names(ZONE_UNITS) == []
             assert scenario.transfer(product.dns.port) == saved
             assert owner.serial() > serial
+            assert (await read_history(client, ObjectKey(owner.namespace, ZONE))).revisions == history
 
 
 @pytest.mark.slow

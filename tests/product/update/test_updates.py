@@ -10,8 +10,10 @@ from unittest.mock import patch
 import dns.message
 import dns.tsig
 
+from cli.zone.history import read_history
 from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS
+from kube.objects import ObjectKey
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
@@ -33,6 +35,8 @@ async def test_every_update_form_is_served_on_noerror(harness: Harness) -> None:
     assert updater.transfer() == {"www 90 A 192.0.2.2", 'www 60 TXT "a" "b"'}
     assert await updater.send("delete www", "add www 60 CNAME target.test.") == "NOERROR"
     harness.assert_answered([claim("www", "CNAME", "target.test")])
+    history = await read_history(harness.client, ObjectKey(harness.namespace, ZONE))
+    assert {change.author for each in history.revisions for change in each.changes} == {"update-key/key"}
     assert await updater.send("delete www CNAME") == "NOERROR"
     assert harness.rcode("www", "A") == "NXDOMAIN"
     soa = await updater.exchange(updater.signed_query("@", "SOA"))

@@ -1,0 +1,200 @@
+"""`dns-api zone history` and `dns-api zone rollback`."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+from typing import Annotated
+
+import typer
+
+from cli.api.conditions import WaitState
+from cli.api.connection import CommandError, connect, run_with_client
+from cli.flags import OutputFormat, parse_duration, print_data
+from cli.record.changes import wait_for, wait_for_changes
+from cli.record.command import CommonFlags, WriteFlags, wait_error, with_progress
+from cli.record.store import get_zone, relative_name
+from cli.table import TableWriter
+from cli.zone.history import (
+    History,
+    RollbackPlan,
+    apply_rollback,
+    format_content,
+    guard_message,
+    plan_rollback,
+    read_history,
+)
+from cli.zone.manifests import Manifest
+from controllers.api.group import ZONES
+from controllers.api.zone_history import RecordChange
+from kube.client import Client
+from kube.errors import AlreadyExists, Conflict
+from kube.objects import ObjectKey
+from kube.timestamp import format_micro_time, utc_now
+from zonemodel.name import OwnerName, owner_fqdn
+
+ZoneArgument = Annotated[str, typer.Argument(metavar="[NAMESPACE/]ZONE", help="Domain or name of the Zone.")]
+
+
+def history_command(
+    zone: ZoneArgument,
+    flags: CommonFlags,
+    name: Annotated[str | None, typer.Option(help="Show only the changes to this name.")] = None,
+    limit: Annotated[int, typer.Option(min=0, help="Number of revisions to show. 0 shows all.")] = 20,
+) -> None:
+    """Show the recent changes to a zone's records, oldest first."""
+    connection = connect(flags.kubeconfig, flags.context)
+
+    async def show(client: Client) -> int:
+        manifest = await get_zone(client, zone, flags.namespace or connection.namespace)
+        history, owner = await read_history(client, ObjectKey.parse(manifest)), name and relative_name(name, manifest)
+        matches = [
+            each.model_copy(update={"changes": changes})
+            for each in history.revisions
+            if (changes := tuple(change for change in each.changes if owner in (None, change.name))) or each.incomplete
+        ]
+        rows = [("REVISION", "TIME", "BY", "CHANGE")]
+        for each in matches[-limit:]:
+            lines = [
+                (_escape(change.author or "unknown"), line)
+                for change in each.changes
+                for line in _diff(change, manifest)
+            ]
+            lines += [("unknown", "? some changes were not recorded")] if each.incomplete else []
+            rows += [(str(each.number), f"{each.time[:19]}Z", *line) for line in lines]
+        if flags.output is not OutputFormat.TABLE:
+            revisions = [each.dump() for each in matches[-limit:]]
+            print_data({"earliest": history.earliest, "latest": history.latest, "revisions": revisions}, flags.output)
+        else:
+            typer.echo("\n".join(TableWriter().format_rows(rows)) if matches else "No changes found.", err=not matches)
+        if 0 < limit < len(matches):
+            typer.echo(f"showing {limit} of {len(matches)} revisions; see all with --limit 0", err=True)
+        if not history.is_current:
+            typer.echo("warning: the latest changes are not recorded yet; see `dns-api doctor`", err=True)
+        return 0
+
+    run_with_client(connection, show)
+
+
+def rollback_command(
+    zone: ZoneArgument,
+    flags: WriteFlags,
+    to: Annotated[
+        str | None,
+        typer.Option(
+            metavar="REVISION|AGE|TIME",
+            help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: undo the latest revision.",
+        ),
+    ] = None,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Apply the plan without asking.")] = False,
+) -> None:
+    """Restore a zone's records to an earlier revision, after showing a plan.
+
+    Records that a source or an update key manages are skipped. The change guard applies.
+
+    Exit codes: 0 success; 1 the rollback failed, was not confirmed or is blocked; 2 usage error.
+    """
+    target, connection = None if to is None else _parse_target(to), connect(flags.kubeconfig, flags.context)
+    planned: list[tuple[Manifest, RollbackPlan]] = []
+
+    async def prepare(client: Client) -> int:
+        manifest = await get_zone(client, zone, flags.namespace or connection.namespace)
+        key = ObjectKey.parse(manifest)
+        flags.require_namespace(manifest, f"Zone {key}")
+        number = _revision_at(await read_history(client, key), target) if isinstance(target, str) else target
+        planned.append((manifest, await plan_rollback(client, key, number)))
+        return 0
+
+    run_with_client(connection, prepare)
+    manifest, plan = planned[0]
+    flags.report("\n".join(_format_plan(plan, manifest)))
+    flags.print_manifests([each.new.manifest for each in plan.writes if each.new])
+    if flags.dry_run or not plan.steps:
+        return
+    try:  # The prompt runs outside the event loop, so that Ctrl-C interrupts it.
+        confirmed = yes or typer.confirm("Apply this plan?", err=True)
+    except typer.Abort:
+        confirmed = False
+    if not confirmed:
+        typer.echo("Nothing was changed. Use --yes to apply the plan without a prompt.", err=True)
+        raise typer.Exit(1)
+    run_with_client(connection, lambda client: _apply(client, manifest, plan, flags))
+
+
+async def _apply(client: Client, zone: Manifest, plan: RollbackPlan, flags: WriteFlags) -> int:
+    def is_blocked(obj: Manifest | None) -> WaitState:
+        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone)))
+
+    try:
+        written = await apply_rollback(client, plan)
+    except (AlreadyExists, Conflict) as error:
+        raise CommandError(f"a record changed after the plan was made; retry with --to {plan.revision}") from error
+    if flags.wait:
+        served = asyncio.create_task(with_progress(wait_for_changes(client, written, flags.timeout_s)))
+        blocked = asyncio.create_task(wait_for(client, ZONES, [zone], is_blocked, flags.timeout_s))
+        try:
+            await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
+            if not served.done() and (
+                message := guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
+            ):
+                raise CommandError(f"the rollback is saved but needs confirmation\n  {message}")
+            if problems := await served:
+                raise wait_error(problems)
+        finally:
+            served.cancel()
+            blocked.cancel()
+            await asyncio.gather(served, blocked, return_exceptions=True)
+    flags.report(
+        f"{zone['spec']['domainName']} {'rolled' if flags.wait else 'is rolling'} back to revision {plan.revision}"
+    )
+    return 0
+
+
+def _parse_target(text: str) -> int | str:
+    """Return a revision number or a timestamp."""
+    try:
+        if text.isdecimal():
+            return int(text)
+        if "-" in text:  # Times are printed without fractions, so the whole second is included.
+            return format_micro_time(datetime.fromisoformat(text).replace(microsecond=999_999))
+        return format_micro_time(utc_now() - timedelta(seconds=parse_duration(text, "--to")))
+    except (ValueError, OverflowError, typer.BadParameter) as error:
+        message = f"must be a revision, an age such as 30m, or a time such as 2026-05-01T08:00Z, got {text!r}"
+        raise typer.BadParameter(message, param_hint="--to") from error
+
+
+def _revision_at(history: History, time: str) -> int:
+    numbers = [each.number for each in history.revisions if each.time <= time]
+    if not numbers:
+        raise CommandError(f"the history begins after {time[:19]}Z; the oldest state is --to {history.earliest}")
+    return numbers[-1]
+
+
+def _diff(change: RecordChange, zone: Manifest) -> list[str]:
+    name = owner_fqdn(OwnerName(change.name), zone["spec"]["domainName"])
+    old, new = (
+        [line.replace(" ", f" {change.type} ", 1) for line in format_content(change.type, each)]
+        for each in (change.old, change.new)
+    )
+    lines = [f"- {name} {each}" for each in old if each not in new]
+    return lines + [f"+ {name} {each}" for each in new if each not in old] or [f"= {name} {change.type} (same records)"]
+
+
+def _escape(text: str) -> str:
+    return text if text.isprintable() else ascii(text)
+
+
+def _format_plan(plan: RollbackPlan, zone: Manifest) -> Iterator[str]:
+    yield f"Rollback of {zone['spec']['domainName']} to revision {plan.revision}:"
+    for step in plan.steps:
+        yield from (f"  {line}" for line in _diff(step.change, zone))
+        if step.note:
+            yield f"    warning: {_escape(step.note)}"
+    for step in plan.skipped:
+        name = owner_fqdn(OwnerName(step.change.name), zone["spec"]["domainName"])
+        yield f"  skipped {name} {step.change.type}: {_escape(step.note)}"
+    counts = Counter(step.change.action for step in plan.steps)
+    totals = ", ".join(f"{counts[action]:,} to {action}" for action in ("create", "change", "delete"))
+    yield f"Plan: {totals}, {len(plan.skipped):,} skipped"
