@@ -128,7 +128,7 @@ async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> Roll
     undone = [change for each in reversed(history.revisions) if each.number > to for change in each.changes]
     targets = {change.key: change.old for change in undone}
     sources = {change.key: change.source for each in history.revisions for change in each.changes if change.source}
-    objects, readable = {}, set()
+    objects, readable = dict[ObjectKey, Manifest](), set()
     for namespace in {key.namespace for key in (*targets, *history.items)}:
         with suppress(Forbidden):
             listed = await client.list(RECORD_SETS, namespace=namespace)
