@@ -80,7 +80,9 @@ async def build_zone(
         raise CommandError(f"ZoneClass {usable[0].key} does not sign zones; choose another, or set --name-server")
     servers = [_parse_name_server(each, domain) for each in name_servers]
     own = [each for each in classes if each.meta.namespace == namespace]
-    parameters = _parameters(usable[0]) if usable else {"nameServers": servers or await _servers(client, domain, own)}
+    parameters: Manifest = (
+        _parameters(usable[0]) if usable else {"nameServers": servers or await _servers(client, domain, own)}
+    )
     if dnssec:
         parameters["dnssec"] = parameters.get("dnssec", {}) | {"enabled": True}
     manifests = build(ObjectKey(namespace, name), BINDING.provider, parameters)
