@@ -38,6 +38,7 @@ nav:
   - Install:
     - guides/kubernetes.md
     - guides/standalone.md
+    - guides/console.md
     - guides/name-server.md
   - Providers:
     - guides/hosted.md

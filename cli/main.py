@@ -27,6 +27,7 @@ COMMANDS: Final = {
     "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
     "zone": ("cli.zone.command", "Create, list, import and export zones."),
     "record": ("cli.record.command", "Add, set, delete and list records."),
+    "console": ("cli.console.command", "Serve the web console for any cluster."),
     "apply": ("cli.objects.apply", "Apply manifests."),
     "plan": ("cli.plan.command", "Preview the changes that manifests would make."),
     "get": ("cli.objects.get", "List objects."),

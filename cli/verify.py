@@ -268,11 +268,11 @@ def parse_server_option(text: str, option: str) -> Address | ServerName:
 async def verify_zone(client: Client, request: VerifyRequest) -> Comparison:
     zone = await _get_zone(client, request)
     all_claims = await _list_record_sets(client, zone)
-    claims = [claim for claim in all_claims if _has_body(claim)]
+    claims = [claim for claim in all_claims if has_body(claim)]
     skip_reason = "the provider derives its records from spec.options, so the expected values are unknown"
-    warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not _has_body(claim)]
-    desired = [_desired_record_set(claim, zone) for claim in claims]
-    plan = await _build_probe_plan(client, zone, claims, request)
+    warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not has_body(claim)]
+    desired = [desired_record_set(claim, zone) for claim in claims]
+    plan = await build_probe_plan(client, zone, claims, request)
     found = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
     warnings += found.errors
     if skipped := found.unqueried_servers():
@@ -301,16 +301,16 @@ async def _list_record_sets(client: Client, zone: Zone) -> list[RecordSet]:
     """Return a Zone's RecordSets sorted by name and type, excluding rejected and terminating ones."""
     found = [parse_record_set(item) for item in (await client.list(RECORD_SETS)).items]
     record_sets = [
-        claim for claim in found if zone_key_of(claim) == zone.key and not claim.deleting and not _is_rejected(claim)
+        claim for claim in found if zone_key_of(claim) == zone.key and not claim.deleting and not is_rejected(claim)
     ]
     return sorted(record_sets, key=lambda claim: (claim.spec.name, claim.spec.type))
 
 
-def _is_rejected(claim: RecordSet) -> bool:
+def is_rejected(claim: RecordSet) -> bool:
     return any(condition.type == "Accepted" and condition.status == "False" for condition in claim.status.conditions)
 
 
-async def _build_probe_plan(
+async def build_probe_plan(
     client: Client, zone: Zone, claims: Sequence[RecordSet], request: VerifyRequest
 ) -> ProbePlan:
     provider = zone.spec.provider.name
@@ -348,12 +348,12 @@ async def _get_class_settings(client: Client, zone: Zone) -> ProbeSettings:
     return settings
 
 
-def _has_body(claim: RecordSet) -> bool:
+def has_body(claim: RecordSet) -> bool:
     """Return whether the RecordSet has record data. Provider aliases do not."""
     return any(getattr(claim.spec, name) is not None for name in RecordBodies.model_fields)
 
 
-def _desired_record_set(claim: RecordSet, zone: Zone) -> DesiredRecordSet:
+def desired_record_set(claim: RecordSet, zone: Zone) -> DesiredRecordSet:
     try:
         return build_desired(build_item(claim), Fqdn(zone.spec.domain_name))
     except ValueError as error:

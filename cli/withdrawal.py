@@ -37,6 +37,7 @@ from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.waiver import spec_digest
 from kube.client import Client
 from kube.errors import NotFound
+from kube.objects import ObjectKey
 from kube.text import pluralize
 
 HEADER: Final = ("NAME", "ZONE", "OWNER", "ADDRESS", "ACCEPTED", "WITHDRAWN", "READY", "REASON")
@@ -226,9 +227,11 @@ def _status(claim: RecordWithdrawal, kind: WithdrawalCondition) -> str:
     return found.status.value if found is not None and found.observed_generation == claim.meta.generation else "Unknown"
 
 
-async def _waive(
-    client: Client, namespace: str, name: str, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool
-) -> int:
+async def create_waiver(
+    client: Client, key: ObjectKey, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool = False
+) -> tuple[RecordWithdrawal, dict[str, Any]]:
+    """Waive the RecordWithdrawal `key`, and return it with its waiver. Raises CommandError."""
+    namespace, name = key
     try:
         claim = parse_record_withdrawal(await client.get(RECORD_WITHDRAWALS, name=name, namespace=namespace))
     except NotFound as error:
@@ -240,7 +243,13 @@ async def _waive(
             f"fix the cause, or delete it: dns-api delete recordwithdrawal/{name} -n {namespace}"
         )
     manifest = build_waiver(claim, waiver, reason, reservation_ref)
-    created = await client.create(RECORD_WITHDRAWAL_WAIVERS, manifest, dry_run=dry_run)
+    return claim, await client.create(RECORD_WITHDRAWAL_WAIVERS, manifest, dry_run=dry_run)
+
+
+async def _waive(
+    client: Client, namespace: str, name: str, waiver: str, reason: str, reservation_ref: Reservation, dry_run: bool
+) -> int:
+    claim, created = await create_waiver(client, ObjectKey(namespace, name), waiver, reason, reservation_ref, dry_run)
     if dry_run:
         typer.echo(orjson.dumps(created, option=orjson.OPT_INDENT_2).decode())
         return 0

@@ -214,6 +214,11 @@ class Client:
         """GET a non-resource path such as `/version`. Raises ResourceNotServed on 404."""
         return await self._send("GET", path, {}, accept=accept)
 
+    async def get_text(self, path: str) -> str:
+        """GET a path that returns plain text, such as a pod's proxied metrics."""
+        body = await self._require_transport().request("GET", path, {}, timeout_s=self._timeout_s, accept="*/*")
+        return body.decode(errors="replace")
+
     async def get(
         self, ref: ResourceRef, *, name: str, namespace: str = "", subresource: str | None = None
     ) -> dict[str, Any]:

@@ -309,7 +309,7 @@ def _release_frames(error: BaseException | None) -> None:
 def origin_error(request: web.BaseRequest, server_names: Collection[str] = ()) -> str | None:
     """Return why a cross-origin or DNS-rebinding request is rejected, or None for any other request.
 
-    No listener serves web pages, so every origin is foreign. Browsers identify a page's requests with Origin
+    For listeners without web pages, every origin is foreign. Browsers identify a page's requests with Origin
     (RFC 6454) or Sec-Fetch-Site. A same-origin GET over plain HTTP has neither, so requests that arrive on a loopback
     address must also have a Host header that an attacker cannot rebind.
 
@@ -320,7 +320,7 @@ def origin_error(request: web.BaseRequest, server_names: Collection[str] = ()) -
     if "Origin" in request.headers or request.headers.get("Sec-Fetch-Site", "none") != "none":
         return "requests from web pages are not allowed; use a client that sends neither Origin nor Sec-Fetch-Site"
     host = request.headers.get("Host")
-    if host is None or _is_trusted_host(host, server_names):
+    if host is None or is_trusted_host(host, server_names):
         return None
     local_address = request.get_extra_info("sockname")
     if local_address and not is_loopback(local_address[0]):
@@ -336,7 +336,8 @@ def is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def _is_trusted_host(header: str, server_names: Collection[str]) -> bool:
+def is_trusted_host(header: str, server_names: Collection[str]) -> bool:
+    """Return whether a Host header is safe from DNS rebinding."""
     try:
         name = urlsplit(f"//{header}").hostname or ""
         if name in ("localhost", socket.gethostname().lower(), *server_names) or name.endswith(".localhost"):

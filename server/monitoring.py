@@ -320,3 +320,9 @@ def _format_serving_status(zones: int, age_s: float | None) -> str:
 
 def _round_age(age_s: float | None) -> int | None:
     return None if age_s is None or age_s == math.inf else round(age_s)
+
+
+def count_responses(counters: Counters) -> dict[str, int]:
+    """Return the number of responses by RCODE, across transports."""
+    columns = zip(_RCODES, *map(counters.replies, Transport), strict=True)
+    return {rcode: sum(numbers) for rcode, *numbers in columns if any(numbers)}

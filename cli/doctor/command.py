@@ -55,8 +55,8 @@ def doctor_command(
     async def work(client: Client) -> int:
         version = await client.get_raw("/version")  # Fail early: every check needs the API server.
         findings = [ok("api", connection.server, f"reachable: {version.get('gitVersion', 'version unknown')}")]
-        for name, check in _build_checks(client, namespace or connection.namespace, system_namespace).items():
-            findings += await _run_check(name, check)
+        for name, check in build_checks(client, namespace or connection.namespace, system_namespace).items():
+            findings += await run_check(name, check)
         if output is not OutputFormat.TABLE:
             report = {"healthy": is_healthy(findings), "findings": [each.dump() for each in findings]}
             print_data(report, output)
@@ -67,7 +67,7 @@ def doctor_command(
     run_with_client(connection, work)
 
 
-def _build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
+def build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
     return {
         "definitions": lambda: check_crds(client),
         "providers": lambda: check_providers(client),
@@ -86,7 +86,7 @@ async def _as_iterator(finding: Awaitable[Finding]) -> AsyncIterator[Finding]:
     yield await finding
 
 
-async def _run_check(name: str, check: Check) -> list[Finding]:
+async def run_check(name: str, check: Check) -> list[Finding]:
     """Run one check. An API error becomes a finding, so the remaining checks still run."""
     findings: list[Finding] = []
     try:

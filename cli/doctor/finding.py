@@ -6,7 +6,11 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from enum import StrEnum
+from functools import cache
+from pathlib import Path
 from typing import Final
+
+import yaml
 
 from cli.table import TableWriter
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
@@ -65,6 +69,13 @@ def from_api_error(check: str, subject: str, error: KubeError) -> Finding:
     if isinstance(error, NotFound):
         return failed(check, subject, error.message, "check that the chart is installed: helm list -A")
     return failed(check, subject, error.message, "check the API server's health: kubectl get --raw /readyz?verbose")
+
+
+@cache
+def load_runbook() -> dict[str, tuple[str, str]]:
+    """Return the meaning and recommended action for each documented reason."""
+    loaded = yaml.safe_load(Path(__file__).with_name("runbooks.yaml").read_text(encoding="utf-8"))
+    return {reason: (entry["meaning"], entry["action"]) for reason, entry in loaded.items()}
 
 
 def is_healthy(findings: Iterable[Finding]) -> bool:

@@ -154,10 +154,13 @@ async def list_visible(client: Client, ref: ResourceRef, *namespaces: str) -> li
         return [item for each in lists for item in each.items]
 
 
-async def list_records(client: Client, zones: Sequence[Manifest], namespace: str) -> list[Record]:
+async def list_records(
+    client: Client, zones: Sequence[Manifest], namespace: str, listed: Sequence[Manifest] | None = None
+) -> list[Record]:
     """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
     domains = {ObjectKey.parse(zone): zone["spec"]["domainName"] for zone in zones}
-    listed = await list_visible(client, RECORD_SETS, namespace, *(key.namespace for key in domains))
+    if listed is None:  # The caller has no cache of RecordSets.
+        listed = await list_visible(client, RECORD_SETS, namespace, *(key.namespace for key in domains))
     members = [each for each in listed if zone_ref_key(each) in domains]
     sources = {}
     if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):

@@ -20,7 +20,7 @@ from zonemodel.records.txt import encode_text
 
 REVERSE_SUFFIXES: Final = (".in-addr.arpa", ".ip6.arpa")
 _TARGET: Final = "host.example.com"
-_EXAMPLES: Final = {
+EXAMPLES: Final = {
     "A": "192.0.2.5",
     "AAAA": "2001:db8::5",
     "CAA": "0 issue letsencrypt.org",
@@ -81,7 +81,7 @@ def parse_ttl(text: str) -> int:
 
 def parse_value(kind: RecordType, text: str, domain: str) -> bytes:
     """Convert one record to wire format. TXT needs no quotes, and a target without any dot is relative to `domain`."""
-    example = _EXAMPLES.get(kind, "")
+    example = EXAMPLES.get(kind, "")
     try:
         if text.startswith("\\# "):
             return parse_rdata(kind.code, text)

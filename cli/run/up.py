@@ -28,6 +28,7 @@ from standalone.store.errors import DataDirError
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.console import UpConsole
 from standalone.up.run import up
+from standalone.up.web_console import DEFAULT_PORT
 
 EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, TimeoutError)
 
@@ -62,6 +63,10 @@ def up_command(
     api: Annotated[
         str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
     ] = "127.0.0.1:6443",
+    console: Annotated[
+        str,
+        typer.Option(help="Web console address. If the port is taken, a free one is used.", metavar="HOST:PORT|off"),
+    ] = f"127.0.0.1:{DEFAULT_PORT}",
     demo: Annotated[bool, typer.Option("--demo", help="Create the example zone demo.test.")] = False,
     log_level: LogLevelOption = LogLevel.WARNING,
     log_format: LogFormatOption = LogFormat.TEXT,
@@ -87,6 +92,7 @@ def up_command(
         data_dir=data_dir,
         manifests=tuple(manifests or ()),
         api=parse_address(api, "--api"),
+        web_console=None if console == "off" else parse_address(console, "--console"),
         server=server,
         demo=demo,
         prune=prune,

@@ -27,6 +27,7 @@ class UpConfig:
     server: ServerConfig
     manifests: tuple[Path, ...] = ()
     api: tuple[str, int] = ("127.0.0.1", 6443)
+    web_console: tuple[str, int] | None = None
     demo: bool = False
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()

@@ -42,6 +42,7 @@ class UpConsole:
     def print_ready(
         self,
         api_url: str,
+        web_console: str,
         dns: Sequence[Address],
         kubeconfig: Path,
         applied: Sequence[ManifestDocument],
@@ -50,6 +51,7 @@ class UpConsole:
         """Print the listen addresses and apply results."""
         self._print_line("dns-api is up.")
         self._print_line(f"  API         {api_url}")
+        self._print_line(f"  console     {web_console}")
         for address in dns:
             self._print_line(f"  DNS         {address} (UDP and TCP)")
         self._print_line(f"  kubeconfig  {kubeconfig}")

@@ -21,6 +21,7 @@ from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
+from server.monitoring import count_responses
 from server.process import reload_on_request
 from server.registration import expire_registrations
 from standalone.apiserver.server import ApiServer
@@ -32,6 +33,7 @@ from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
 from standalone.up.prune import Pruner
+from standalone.up.web_console import ConsoleLauncher, bind
 
 READY_TIMEOUT_S: Final = 5.0
 READY_POLL_INTERVAL_S: Final = 0.05
@@ -116,7 +118,8 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         sample = find_sample_query(applied)
         if sample is not None:
             await wait_until_programmed(client, sample)
-        console.print_ready(api.url, name_server.addresses, config.kubeconfig, applied, problems)
+        web_console = await _start_web_console(stack, config, name_server)
+        console.print_ready(api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems)
         has_zones = bool((await client.list(ZONES)).items)
         console.print_examples(name_server.addresses[0], config.kubeconfig, sample, has_zones=has_zones)
         await stack.enter_async_context(
@@ -172,6 +175,19 @@ async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpCo
     await publish_server_endpoint(client, address.host, address.port)
     await stack.enter_async_context(_run_in_background(expire_registrations(client)))
     return name_server
+
+
+async def _start_web_console(stack: AsyncExitStack, config: UpConfig, name_server: NameServer) -> str:
+    """Return the sign-in URL, or why there is none."""
+    if config.web_console is None:
+        return "off"
+    try:
+        listener = stack.enter_context(bind(*config.web_console))
+    except OSError as error:
+        return f"off: {error.strerror}; check --console"
+    launcher = ConsoleLauncher(listener, config.kubeconfig, lambda: count_responses(name_server.counters))
+    await stack.enter_async_context(_run_in_background(launcher.run()))
+    return launcher.url
 
 
 def _build_demo_documents() -> list[ManifestDocument]:

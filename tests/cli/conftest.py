@@ -32,6 +32,10 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def up(tmp_path_factory: pytest.TempPathFactory, home: Path) -> Iterator[Up]:
+    yield from run_up(tmp_path_factory, home)
+
+
+def run_up(tmp_path_factory: pytest.TempPathFactory, home: Path) -> Iterator[Up]:
     data_dir = tmp_path_factory.mktemp("up") / "data"
     args = ["up", "--data-dir", str(data_dir), "--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
     with spawn(*args, environment={"HOME": str(home)}) as process:

@@ -42,7 +42,9 @@ def metrics_port() -> int:
 
 @pytest.fixture(scope="module")
 def product(tmp_path_factory: pytest.TempPathFactory, metrics_port: int) -> Iterator[Product]:
-    product = Product(tmp_path_factory.mktemp("security"), options=["--http", f"127.0.0.1:{metrics_port}"])
+    product = Product(
+        tmp_path_factory.mktemp("security"), options=["--console=off", "--http", f"127.0.0.1:{metrics_port}"]
+    )
     try:
         product.start()
         yield product

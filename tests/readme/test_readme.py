@@ -59,6 +59,7 @@ def session(tmp_path: Path) -> Iterator[Session]:
             port = re.search(r"DNS +127\.0\.0\.1:(\d+)", banner)
             assert port is not None, banner
             banner = banner.replace(str(data_dir), ".dns-api").replace(port[1], "5353")
+            banner = re.sub(r":\d+/\?token=\S+", ":8053/?token=...", banner)
             yield Session(data_dir, port[1], re.sub(r"(https://127\.0\.0\.1):\d+", r"\1:6443", banner))
         finally:
             process.terminate()

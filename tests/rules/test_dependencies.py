@@ -27,6 +27,7 @@ OURS = {*PACKAGES, "tests", "bench", "tools"}
 # Transitive dependencies that are part of a declared library's public API.
 PART_OF = {
     "pydantic-core": "pydantic",
+    "markupsafe": "jinja2",
     "botocore": "boto3",
     "httpx": "cloudflare",
     "requests": "opentelemetry-exporter-otlp-proto-http",

@@ -1,0 +1,296 @@
+"""Pages that write. A change to records is applied only if it still matches the plan that the user saw."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from ipaddress import ip_address
+from typing import Final
+
+import typer
+
+from cli.api.conditions import find_condition
+from cli.api.connection import CommandError, parse_causes
+from cli.console.cluster import find_problems, guard_hash, zone_path
+from cli.console.pages import PAGE_SIZE, paginate
+from cli.console.server import Page, Redirect, Request
+from cli.record.changes import Change, ZoneEditor, apply_changes, is_served, plan_changes, wait_for, wait_for_changes
+from cli.record.store import Record, list_visible, relative_name
+from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
+from cli.withdrawal import create_waiver, parse_reservation
+from cli.zone import lifecycle
+from cli.zone.builder import ImportTarget, ZoneImportError
+from cli.zone.history import apply_rollback, format_content, plan_rollback
+from cli.zone.importer import format_report, format_summary, import_zone
+from cli.zone.manifests import Manifest, zone_ref_key
+from controllers.api.group import API_VERSION, CONFIRM_CHANGE, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
+from controllers.api.zone import parse_zone
+from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
+from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
+from kube.objects import ObjectKey
+from kube.text import pluralize
+from zonemodel.records import BODY_FIELDS, RecordType
+from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text
+
+FIELD_MANAGER: Final = "dns-api-console"
+WAIT_S: Final = 3
+"""How long a request waits for a change to be served. After that, the live status takes over."""
+_FORM_FIELDS: Final = {"domainName": "zone", **dict.fromkeys(BODY_FIELDS, "values")}
+_CLI_TERMS: Final = {
+    "--zone-class": "the ZoneClass field",
+    "--name-server": "name servers",
+    "replace it with `record set`": "edit or delete the existing record",
+}
+
+
+@contextmanager
+def _collect(errors: dict[str, str]) -> Iterator[None]:
+    """Store a rejection in `errors` by form field. The empty key stands for the whole form."""
+    try:
+        yield
+    except CommandError as error:
+        message = re.sub("|".join(_CLI_TERMS), lambda term: _CLI_TERMS[term[0]], str(error))
+        errors[error.field if isinstance(error, InputError) else ""] = message
+    except (Conflict, AlreadyExists) as error:
+        errors[""] = f"Conflict with another change: {error.message}"
+    except (BadRequest, Forbidden, Invalid, NotFound) as error:
+        for cause in parse_causes(error):
+            name = re.split(r"[.\[]", cause.field.removeprefix("spec."))[0]
+            errors.setdefault(_FORM_FIELDS.get(name, name), f"{cause.field}: {cause.message}")
+        errors.update({} if errors else {"": error.message})
+
+
+def _version(record: Record | None) -> str:
+    return "{uid}/{generation}".format_map(record.manifest["metadata"]) if record else ""
+
+
+def _record_namespace(request: Request) -> str:
+    return request.cluster.selected_namespace or request.path["namespace"]
+
+
+def _lines(record: Record | None) -> list[str]:
+    return format_content(record.type, record.manifest["spec"]) if record else []
+
+
+async def create_zone(request: Request) -> Page | Redirect:
+    client, errors = request.cluster.client, dict[str, str]()
+    namespace = request.field("namespace") or request.cluster.namespace
+    if request.is_post:
+        with _collect(errors):
+            manifests = await lifecycle.build_zone(
+                client,
+                parse_domain(request.field("zone")),
+                namespace,
+                zone_class=request.field("class") or None,
+                name_servers=request.field("servers").split(),
+                dnssec="dnssec" in request.form,
+            )
+            zone = await lifecycle.create_zone(client, manifests)
+            await wait_for(client, ZONES, [zone], is_served, WAIT_S)
+            return Redirect(zone_path(zone), f"Created {zone['spec']['domainName']}.")
+    try:
+        classes = [str(ObjectKey.parse(each)) for each in await list_visible(client, ZONE_CLASSES, namespace)]
+    except Forbidden:
+        classes = []
+    return Page("create_zone", 422 if errors else 200, errors=errors, classes=classes, default_namespace=namespace)
+
+
+async def edit_record(request: Request) -> Page | Redirect:
+    """Add a record, or edit or delete the RecordSet named by the `key` field."""
+    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    records = await request.cluster.records(zone)
+    old = next((each for each in records if str(each.key) == request.field("key") and each.status != "Deleting"), None)
+    form, deleting = {"type": "A", **request.form}, "delete" in request.form
+    if old:
+        form |= {"name": old.name, "type": old.type}
+        form |= {} if request.is_post else {"ttl": str(old.ttl or ""), "values": "\n".join(old.values)}
+    elif deleting:
+        return Redirect(zone_path(zone), "The record has already been deleted.")
+    editor = ZoneEditor(
+        zone, [old] if old else records, old.key.namespace if old else _record_namespace(request), force=True
+    )
+    if old and deleting:
+        return await _review(request, zone, editor.delete(old.name, old.type))
+    conflict = request.field("version") != _version(old) if request.is_post else "key" in form and not old
+    if request.is_post and not conflict and "back" not in form:
+        values = [line.strip() for line in request.field("values").split("\n") if line.strip()]
+        with _collect(errors):
+            name = relative_name(form.get("name", "").strip() or "@", zone)
+        with _collect(errors):
+            ttl = parse_ttl(request.field("ttl")) if request.field("ttl") else None
+        with _collect(errors):
+            kind = parse_type(form["type"])
+            for value in values:
+                parse_value(kind, value, zone["spec"]["domainName"])
+            if not errors:
+                return await _review(request, zone, (editor.set if old else editor.add)(name, kind, values, ttl))
+    status = 409 if conflict else 422 if errors else 200
+    shown = {"form": form, "old": old, "version": _version(old), "conflict": conflict, "current": _lines(old)}
+    return Page("record", status, zone=zone, errors=errors, types=list(RecordType), examples=EXAMPLES, **shown)
+
+
+async def _review(
+    request: Request, zone: Manifest, changes: list[Change], notes: Sequence[str] = ()
+) -> Page | Redirect:
+    """Show the plan for `changes`, or apply them if the request confirms that plan."""
+    client, changes = request.cluster.client, [each for each in changes if each.old != each.new]
+    token = hashlib.sha256(repr([(_version(each.old), each.format_lines()) for each in changes]).encode()).hexdigest()
+    if request.is_post and request.field("confirm") == token:
+        pending = await wait_for_changes(client, await apply_changes(client, changes, FIELD_MANAGER), WAIT_S)
+        subject = changes[0].record if len(changes) == 1 else pluralize(len(changes), "record set")
+        verb = "Saved" if any(each.new for each in changes) else "Deleted"
+        state = "Check the status below for progress." if pending else "The change is live."
+        is_large = len(await request.cluster.records(zone)) > PAGE_SIZE
+        search = f"?q={changes[0].record.fqdn}" if is_large and len(changes) == 1 else ""
+        return Redirect(zone_path(zone) + search, f"{verb} {subject}. {state}")
+    report = await plan_changes(client, changes)
+    warnings = [
+        f"{each.old} is managed by {each.old.owner.name}, which may undo this change; {each.old.owner.hint}."
+        for each in changes
+        if each.old and each.old.owner
+    ]
+    if report is None:
+        warnings.append("The change is valid, but your permissions do not allow checking it against other records.")
+    written, rejected = {each.new.key for each in changes if each.new}, list[str]()
+    for planned in report.plan.zones if report else ():
+        if planned.guard_result:
+            warnings.append("The change guard will block this change until you approve it.")
+        for each in planned.record_sets:
+            if each.result and each.result.status == "False":
+                (rejected if each.key in written else warnings).append(
+                    f"{each.owner} {each.type}: {each.result.message}"
+                )
+    rows = [(each.record.name, each.record.type, _lines(each.old), _lines(each.new)) for each in changes]
+    return _plan_page(request, zone, token, rows=rows, notes=[*notes, *warnings], rejected=rejected, report=report)
+
+
+def _plan_page(request: Request, zone: Manifest, token: str, **context: object) -> Page:
+    conflict = "confirm" in request.form
+    return Page("plan", 409 if conflict else 200, zone=zone, token=token, conflict=conflict, **context)
+
+
+async def import_records(request: Request) -> Page | Redirect:
+    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    if request.is_post and "back" not in request.form:
+        editor = ZoneEditor(zone, await request.cluster.records(zone), _record_namespace(request))
+        with _collect(errors):
+            return await _review(request, zone, *_read_import(request.form.get("text", ""), zone, editor))
+    return Page("import", 422 if errors else 200, zone=zone, errors=errors)
+
+
+def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Change], list[str]]:
+    spec = parse_zone(zone).spec
+    if not re.search(r'^[^;"\n]*\sSOA\s', text, re.IGNORECASE | re.MULTILINE):  # Accept a fragment of a zone file.
+        text += f"\n{spec.domain_name}. 300 SOA . . 1 1 1 1 1\n{spec.domain_name}. 300 NS invalid.\n"
+    try:
+        target = ImportTarget(zone["metadata"]["name"], None, spec.zone_class_ref, spec.provider)
+        result = import_zone(parse_zone_text(text, spec.domain_name, "zone file"), target)
+    except (ZoneFileError, ZoneImportError) as error:
+        raise InputError("text", str(error)) from error
+    changes, notes = [], list(format_report(result))[: -len(list(format_summary(result)))]
+    for new in (Record(each, result.domain) for each in result.record_sets):
+        old = editor.find(new.name, new.type)
+        if old and (old.ttl, set(old.rdatas)) == (new.ttl, set(new.rdatas)):
+            continue
+        if old and old.owner:
+            notes.append(f"skipped: {old} is managed by {old.owner.name}")
+        else:
+            fields = {key: value for key, value in new.manifest["spec"].items() if key not in ("zoneRef", "provider")}
+            changes.append(editor.put(new.name, new.type, fields))
+    return changes, notes
+
+
+async def rollback(request: Request) -> Page | Redirect:
+    client, zone = request.cluster.client, await request.cluster.zone(request.path)
+    if not re.fullmatch("[0-9]{1,18}", request.field("to")):
+        raise CommandError("Select a revision on the History page.")
+    plan = await plan_rollback(client, ObjectKey.parse(zone), int(request.field("to")))
+    if request.is_post and request.field("confirm") == plan.token:
+        await apply_rollback(client, plan)
+        return Redirect(zone_path(zone), f"Rolled back to revision {plan.revision}.")
+    rows = [
+        (each.name, each.type, format_content(each.type, each.old), format_content(each.type, each.new))
+        for each in (step.change for step in plan.steps)
+    ]
+    notes = [
+        f"{prefix}{step.change.name} {step.change.type}: {step.note}"
+        for prefix, steps in (("skipped: ", plan.skipped), ("", plan.steps))
+        for step in steps
+        if step.note
+    ]
+    return _plan_page(
+        request, zone, plan.token, rows=rows, notes=notes, heading=f"Roll back to revision {plan.revision}"
+    )
+
+
+async def approve(request: Request) -> Page | Redirect:
+    zone = await request.cluster.zone(request.path)
+    if not (token := guard_hash(zone)):
+        return Redirect(zone_path(zone), "No change is waiting for approval.")
+    if request.is_post and request.field("confirm") == token:
+        patch, (namespace, name) = {"metadata": {"annotations": {CONFIRM_CHANGE: token}}}, ObjectKey.parse(zone)
+        await request.cluster.client.patch_merge(
+            ZONES, patch, name=name, namespace=namespace, field_manager=FIELD_MANAGER
+        )
+        await wait_for(request.cluster.client, ZONES, [zone], is_served, WAIT_S)
+        return Redirect(zone_path(zone), "Approved the change.")
+    published = {}
+    with suppress(Forbidden):
+        for unit in (await request.cluster.client.list(ZONE_UNITS, namespace=request.path["namespace"])).items:
+            for item in unit["spec"].get("recordSets", ()):
+                published[item["recordSetNamespace"], item["recordSetName"]] = item
+    rows = []
+    for each in await request.cluster.records(zone):
+        item, blocked = published.get(each.key), find_condition(each.manifest, "Accepted") or {}
+        outdated = item and item["observedGeneration"] != each.manifest["metadata"]["generation"]
+        if each.status == "Deleting":
+            rows.append((each.name, each.type, _lines(each), list[str]()))
+        elif outdated or blocked.get("message") == BLOCKED_BY_GUARD.message:
+            rows.append((each.name, each.type, format_content(each.type, item), _lines(each)))
+    notes = [find_problems(zone, ())[0].message]
+    return _plan_page(
+        request, zone, token, rows=rows, notes=notes, heading="Approve the blocked change", verb="Approve"
+    )
+
+
+async def withdrawals(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await request.cluster.zone(request.path), dict[str, str]()
+    listed = await list_visible(client, RECORD_WITHDRAWALS, request.cluster.namespace, request.path["namespace"])
+    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
+    waived, path = found.get(request.field("waive")), f"{zone_path(zone)}/withdrawals"
+    with _collect(errors):
+        if request.is_post and waived:
+            try:
+                reservation = parse_reservation(request.field("reservation"), request.field("uid"))
+            except typer.BadParameter as error:
+                raise InputError("reservation", error.message) from error
+            key = ObjectKey.parse(waived)
+            await create_waiver(client, key, key.name, request.field("reason"), reservation)
+            return Redirect(path, "Created the waiver. Do not reuse the address until the withdrawal is ready.")
+        if request.is_post:
+            await client.create(RECORD_WITHDRAWALS, _build_withdrawal(request, zone), field_manager=FIELD_MANAGER)
+            return Redirect(path, "Started the verification.")
+    page = paginate(request, list(found.items()))
+    return Page("withdrawals", 422 if errors else 200, zone=zone, errors=errors, page=page, waived=waived)
+
+
+def _build_withdrawal(request: Request, zone: Manifest) -> Manifest:
+    try:
+        address = str(ip_address(request.field("address")))
+    except ValueError as error:
+        raise InputError("address", "enter an IPv4 or IPv6 address, such as 192.0.2.5") from error
+    labels = {ADDRESS_LABEL: address_label(address)}
+    return {
+        "apiVersion": API_VERSION,
+        "kind": RECORD_WITHDRAWALS.kind,
+        "metadata": {"namespace": _record_namespace(request), "generateName": "withdrawal-", "labels": labels},
+        "spec": {
+            "zoneRef": ObjectKey.parse(zone)._asdict(),
+            "provider": zone["spec"]["provider"],
+            "name": relative_name(request.field("name") or "@", zone),
+            "address": address,
+        },
+    }

@@ -1,0 +1,111 @@
+"""The console's view of the API server."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from cli.api.conditions import find_condition, get_conditions
+from cli.api.connection import Connection
+from cli.console.traffic import Traffic
+from cli.doctor.finding import load_runbook
+from cli.record.store import Record, list_records, summarize_status
+from cli.zone.manifests import Manifest
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONES
+from kube.errors import KubeError
+from kube.informer import Informer
+from kube.objects import ObjectKey
+
+IN_PROGRESS: Final = frozenset({"Pending", "Deleting", "Reconciling", "ProviderChangePending"})
+
+
+class Cluster:
+    """A connection with a cache of RecordSets, so that refreshing a large zone does not load the API server."""
+
+    def __init__(self, connection: Connection, namespace: str | None, system_namespace: str) -> None:
+        self.connection, self.client = connection, connection.client
+        self.selected_namespace, self.namespace = namespace, namespace or connection.namespace
+        self.system_namespace = system_namespace
+        self.traffic = Traffic()
+        self._watching = False
+        self._decoded: dict[ObjectKey, Record] = {}
+        self._informer = Informer[Manifest](self.client, RECORD_SETS, dict, on_status=self._set_status)
+        self._informer.subscribe(lambda change: self._forget(change.key))
+        self._task = asyncio.create_task(self._informer.run())
+
+    def _set_status(self, error: KubeError | None) -> None:
+        self._watching = error is None
+
+    def _forget(self, key: ObjectKey) -> None:
+        self._decoded.pop(key, None)
+
+    async def close(self) -> None:
+        self._task.cancel()
+        await asyncio.wait([self._task])
+
+    async def zone(self, path: Mapping[str, str]) -> Manifest:
+        return await self.client.get(ZONES, name=path["zone"], namespace=path["namespace"])
+
+    async def records(self, *zones: Manifest) -> list[Record]:
+        await self._informer.attempted.wait()
+        if not self._watching:  # The user cannot watch all namespaces, or the cache may be stale.
+            return await list_records(self.client, zones, self.namespace)
+        records = await list_records(self.client, zones, self.namespace, [obj for _, obj in self._informer.items()])
+        # Records cache their formatted values, which every search reads.
+        self._decoded |= {each.key: each for each in records if self._decoded.get(each.key) != each}
+        return [self._decoded[each.key] for each in records]
+
+
+@dataclass(frozen=True, slots=True)
+class Problem:
+    subject: str
+    reason: str
+    message: str
+    fix: str
+    path: str
+
+
+def zone_path(zone: Manifest) -> str:
+    return f"/zones/{ObjectKey.parse(zone)}"
+
+
+def dnssec_status(zone: Manifest) -> dict[str, Any]:
+    return dict(zone.get("status", {}).get("provider", {}).get("data", {}).get("dnssec") or {})
+
+
+def guard_hash(zone: Manifest) -> str:
+    """Return the hash of the change that awaits approval, if any."""
+    message = (find_condition(zone, "Programmed") or {}).get("message", "")
+    found = re.search(rf"{re.escape(CONFIRM_CHANGE)}: (\w+)", message)
+    return found[1] if found else ""
+
+
+def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
+    """Return a Zone's problems, or else those of its records, which usually only repeat them."""
+    domain, path = zone["spec"]["domainName"], zone_path(zone)
+    problems = list(_explain([(domain, zone, path)]))
+    problems = problems or list(_explain((str(each), each.manifest, f"{path}?q={each.fqdn}") for each in records))
+    if guard_hash(zone):
+        message = (find_condition(zone, "Programmed") or {})["message"].partition(" To confirm")[0]
+        fix = "Review and approve the change, or restore the previous values."
+        problems.insert(0, Problem(domain, "Approval required", message, fix, f"{path}/approve"))
+    if not get_conditions(zone):
+        fix = "If this persists, check that the manager is running."
+        problems.append(Problem(domain, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor"))
+    if (dnssec := dnssec_status(zone)).get("phase") == "Error":
+        problems.append(Problem(domain, "DNSSEC", "Signing failed.", dnssec.get("nextAction", ""), path))
+    return problems
+
+
+def _explain(objects: Iterable[tuple[str, Manifest, str]]) -> Iterator[Problem]:
+    for subject, obj, path in objects:
+        reason = summarize_status(obj)
+        if reason == "Deleting":
+            reason = (find_condition(obj, "Stalled") or {}).get("reason", reason)
+        if reason != "Programmed" and reason not in IN_PROGRESS:
+            meaning, fix = load_runbook().get(reason, ("", "Run `dns-api doctor`."))
+            message = next(each.get("message") for each in get_conditions(obj) if each.get("reason") == reason)
+            yield Problem(subject, reason, message or meaning, fix, path)

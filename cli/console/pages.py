@@ -1,0 +1,154 @@
+"""Pages that only read."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import defaultdict
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, Final
+
+from aiohttp import web
+
+from cli.api.connection import CommandError
+from cli.console.cluster import find_problems
+from cli.console.server import Page, Request
+from cli.doctor.command import build_checks, run_check
+from cli.record.store import Record, infer_zone, list_visible, relative_name
+from cli.record.values import InputError, parse_name
+from cli.verify import VerifyRequest, build_probe_plan, compare, desired_record_set, has_body, is_rejected
+from cli.zone.command import gather
+from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
+from cli.zone.history import format_content, read_history
+from cli.zone.manifests import zone_ref_key
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.record_set import parse_record_set
+from controllers.api.zone import parse_zone
+from controllers.probe.answer import ProbeRecord, build_question
+from controllers.probe.client import NetworkDnsClient
+from controllers.probe.prober import Prober
+from controllers.providers.external.comparison import format_answer
+from controllers.providers.external.config import ExternalConfig
+from kube.errors import Forbidden
+from kube.objects import ObjectKey
+from zonemodel.name import NameTree
+from zonemodel.records import RecordType
+from zonemodel.zonefile.codec import format_zone_file
+
+PAGE_SIZE: Final = 50
+QUERY_TIMEOUT_S: Final = 3
+
+
+def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:
+    last, text = max(1, -(-len(items) // PAGE_SIZE)), request.field("page")[:9]
+    number = min(max(int(text), 1), last) if text.isdecimal() else 1
+    start = (number - 1) * PAGE_SIZE
+    return {
+        "rows": items[start : start + PAGE_SIZE],
+        "start": start,
+        "total": len(items),
+        "number": number,
+        "last": last,
+    }
+
+
+async def zones(request: Request) -> Page:
+    cluster = request.cluster
+    found = await list_visible(cluster.client, ZONES, cluster.namespace)
+    members: dict[tuple[str, str], list[Record]] = defaultdict(list)
+    for record in await cluster.records(*found):
+        members[zone_ref_key(record.manifest)].append(record)
+    rows = [(zone, len(own := members[ObjectKey.parse(zone)]), find_problems(zone, own)) for zone in found]
+    rows.sort(key=lambda row: (not row[2], row[0]["spec"]["domainName"]))
+    return Page("zones", page=paginate(request, rows), problems=[each for row in rows for each in row[2]])
+
+
+async def records(request: Request) -> Page:
+    zone = await request.cluster.zone(request.path)
+    found = await request.cluster.records(zone)
+    rows = [each for each in found if request.field("type") in ("", each.type)]
+    for word in request.field("q").lower().split():
+        name = word
+        with suppress(InputError):
+            name = parse_name(word)
+        rows = [each for each in rows if name in each.fqdn or word in _search_text(each)]
+    types = sorted({each.type for each in found})
+    page, problems = paginate(request, rows), find_problems(zone, found)
+    return Page("records", zone=zone, page=page, count=len(found), types=types, problems=problems)
+
+
+def _search_text(record: Record) -> str:
+    return " ".join([str(record), *record.values, record.alias, record.owner.name if record.owner else ""]).lower()
+
+
+async def trace(request: Request) -> Page:
+    cluster, text = request.cluster, request.field("name")
+    if not text:
+        return Page("trace")
+    try:
+        zone = await infer_zone(cluster.client, text, cluster.namespace)
+        name = relative_name(text, zone)
+    except InputError as error:
+        return Page("trace", 422, errors={"name": str(error).partition(";")[0]})
+    found = await cluster.records(zone)
+    owner = NameTree.from_owners(each.name for each in found).matching_owner(name)
+    cuts = [each for each in found if each.type in ("NS", "DNAME") and name.endswith(f".{each.name}")]
+    matches = cuts[:1] or [each for each in found if each.name == owner]
+    name = cuts[0].name if cuts else name
+    types = sorted({each.type for each in matches}) or [RecordType.PTR if "arpa" in parse_name(text) else RecordType.A]
+
+    parsed, domain = parse_zone(zone), zone["spec"]["domainName"]
+    options = VerifyRequest(parsed.key.name, parsed.key.namespace, (), (), QUERY_TIMEOUT_S, cluster.system_namespace)
+    plan = await build_probe_plan(cluster.client, parsed, (), options)
+    plan = replace(plan, records=tuple(ProbeRecord(name, kind.code) for kind in types))
+    probed = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
+
+    claims = [parse_record_set({**each.manifest, "spec": {**each.manifest["spec"], "name": name}}) for each in matches]
+    claims = [each for each in claims if has_body(each) and not is_rejected(each)]
+    compared = compare(probed, claims, [desired_record_set(each, parsed) for each in claims])
+    results = {(row.server, row.desired.type): row.result for row in compared}
+    answers = [
+        (server, kind, format_answer(answer), answer.ttl_s, results.get((server, kind)))
+        for kind in types
+        for server, answer in probed.answers_for(build_question(name, kind.code, domain, probed.label))
+    ]
+    problems = find_problems(zone, matches)
+    return Page("trace", zone=zone, records=matches, answers=answers, warnings=probed.errors, problems=problems)
+
+
+async def export(request: Request) -> web.Response:
+    notes = []
+    try:
+        manifests = await gather(request.cluster.client, request.path["zone"], request.path["namespace"])
+    except Forbidden:
+        zone = await request.cluster.zone(request.path)
+        kind = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind}
+        manifests = [zone, *(each.manifest | kind for each in await request.cluster.records(zone))]
+        notes.append("the SOA settings, and any records in namespaces that you cannot read")
+    try:
+        result = export_zone(manifests, ExportOptions(), int(time.time()))
+    except ZoneExportError as error:
+        raise CommandError(str(error)) from error
+    text = "".join(f"; skipped: {line}\n" for line in (*notes, *result.skipped)) + format_zone_file(result.zone)
+    return web.Response(text=text, headers={"Content-Disposition": f"attachment; filename={request.path['zone']}.zone"})
+
+
+async def history(request: Request) -> Page:
+    zone = await request.cluster.zone(request.path)
+    found = await read_history(request.cluster.client, ObjectKey.parse(zone))
+    rows = [(revision, change) for revision in reversed(found.revisions) for change in revision.changes or [None]]
+    return Page("history", zone=zone, history=found, page=paginate(request, rows), content=format_content)
+
+
+async def doctor(request: Request) -> Page:
+    cluster = request.cluster
+    await cluster.client.get_raw("/version")
+    checks = build_checks(cluster.client, cluster.namespace, cluster.system_namespace)
+    results = await asyncio.gather(*(run_check(name, check) for name, check in checks.items()))
+    return Page("doctor", findings=[each for found in results for each in found])
+
+
+async def traffic(request: Request) -> Page:
+    return Page("traffic", chart=request.cluster.traffic.summarize(), error=request.cluster.traffic.error)

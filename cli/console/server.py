@@ -1,0 +1,188 @@
+"""Authentication, browser security and error pages.
+
+Browsers send a cookie to every port of a host, including servers of other local users. The session cookie is therefore
+limited to an unguessable path, below which all pages are served.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import jinja2
+from aiohttp import web
+from aiohttp.typedefs import Handler
+from markupsafe import Markup
+from yarl import URL
+
+from cli.api.conditions import find_condition
+from cli.api.connection import CommandError, format_api_error
+from cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
+from cli.record.store import summarize_status
+from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
+from kube.http_server import HttpLimits, is_trusted_host
+from kube.text import pluralize
+
+MAX_FORM_BYTES: Final = 8 * 2**20
+LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, shutdown_s=1)
+COOKIE: Final = "dns-api-console"
+HEADERS: Final = {
+    "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+    "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    "Cache-Control": "no-store",
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Referrer-Policy": "same-origin",
+    "X-Content-Type-Options": "nosniff",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """An authenticated request. `form` is the body of a POST, or else the query string."""
+
+    cluster: Cluster
+    path: Mapping[str, str]
+    form: Mapping[str, str]
+    is_post: bool
+
+    def field(self, name: str) -> str:
+        return self.form.get(name, "").strip()
+
+
+class Page:
+    """A template and its variables."""
+
+    def __init__(self, template: str, status: int = 200, **context: Any) -> None:
+        self.template, self.status, self.context = template, status, context
+
+
+@dataclass(frozen=True, slots=True)
+class Redirect:
+    """A redirect after a change, with a message for the next page."""
+
+    path: str
+    message: str
+
+
+View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
+
+
+class Console:
+    def __init__(self, cluster: Cluster, token: str, views: Mapping[str, View]) -> None:
+        self._cluster = cluster
+        self._token = token
+        self._session, self._csrf = secrets.token_urlsafe(), secrets.token_urlsafe()
+        self._root = f"/{secrets.token_hex(8)}"
+        self._messages: dict[str, str] = {}
+        self._templates = jinja2.Environment(
+            loader=jinja2.PackageLoader("cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
+        )
+        self._templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
+        functions = (dnssec_status, find_condition, summarize_status, zone_path)
+        self._templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
+        self.app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
+        self.app.on_response_prepare.append(_add_headers)
+        self.app.router.add_static("/static", Path(__file__).parent / "static")
+        for method in ("GET", "POST"):
+            self.app.router.add_route(method, "/", self._login)
+            for path, view in {**views, "/logout": self._logout}.items():
+                self.app.router.add_route(method, self._root + path, partial(self._serve, view))
+
+    @web.middleware
+    async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        if not is_trusted_host(request.host, ()):
+            raise web.HTTPForbidden(text="This Host header is not allowed. Use localhost or an IP address.")
+        own = f"http://{request.host}"
+        if request.headers.get("Origin", own) != own:
+            raise web.HTTPForbidden(text="Cross-origin requests are not allowed.")
+        if request.path != "/" and not request.path.startswith("/static/") and not self._has_session(request):
+            return self._render(request, Page("login", 401))
+        try:
+            return await handler(request)
+        except web.HTTPClientError as error:
+            return self._render(request, Page("error", error.status, title=error.reason, lines=[error.text]))
+
+    def _has_session(self, request: web.Request) -> bool:
+        return _matches(request.cookies.get(COOKIE, ""), self._session)
+
+    async def _login(self, request: web.Request) -> web.Response:
+        token = (await _read_form(request)).get("token", "").strip().rpartition("token=")[2]
+        if not _matches(token, self._token):
+            errors = {"token": "This token is not valid. It changes at every start."} if token else {}
+            return self._render(request, Page("login", 401, errors=errors))
+        response = web.Response(status=303, headers={"Location": f"{self._root}/"})
+        response.set_cookie(COOKIE, self._session, path=f"{self._root}/", httponly=True, samesite="Lax")
+        return response
+
+    async def _logout(self, request: Request) -> web.Response:
+        if request.is_post:
+            self._session = secrets.token_urlsafe()
+        return web.Response(status=303, headers={"Location": "/"})
+
+    async def _serve(self, view: View, request: web.Request) -> web.Response:
+        form, is_post = await _read_form(request), request.method == "POST"
+        if is_post and not _matches(form.pop("csrf", ""), self._csrf):
+            raise web.HTTPForbidden(text="The form has no valid CSRF token. Reload the page and try again.")
+        try:
+            result = await view(Request(self._cluster, request.match_info, form, is_post))
+        except KubeError as error:
+            result = self._error_page(error)
+        except CommandError as error:
+            result = Page("error", 422, title="The request failed", lines=str(error).splitlines())
+        if isinstance(result, Redirect):
+            self._messages = {self._root + URL(result.path).path: result.message}
+            return web.Response(status=303, headers={"Location": self._root + result.path})
+        if isinstance(result, Page):
+            return self._render(request, result, form=form, message=self._messages.pop(request.path, ""))
+        return result
+
+    def _error_page(self, error: KubeError) -> Page:
+        title, fix = "The request failed", ""
+        match error:
+            case RetryableError():
+                title, fix = "The API server is unavailable", self._cluster.connection.hint
+            case Unauthorized():
+                title, fix = "Your credentials were rejected", "renew them and restart the console"
+            case Forbidden():
+                title, fix = "Access denied", "ask an administrator for access, or select a namespace with `-n`"
+            case ResourceNotServed():
+                title, fix = "A required resource is not installed", "run `dns-api doctor`"
+            case NotFound():
+                title = "Not found"
+        down = isinstance(error, RetryableError)
+        return Page("error", error.code or 503, title=title, lines=list(format_api_error(error)), fix=fix, down=down)
+
+    def _render(self, request: web.Request, page: Page, **shared: Any) -> web.Response:
+        if self._has_session(request):
+            shared |= {"root": self._root, "csrf": self._csrf, "server": self._cluster.connection.server}
+        context = {"form": {}, "errors": {}, "request": request, **shared, **page.context}
+        context["ui"] = self._templates.get_template("ui.html").make_module(context)
+        text = self._templates.get_template(f"{page.template}.html").render(context)
+        return web.Response(status=page.status, text=text, content_type="text/html")
+
+
+async def _read_form(request: web.Request) -> dict[str, str]:
+    try:
+        fields = await request.post() if request.method == "POST" else request.query
+    except (ValueError, LookupError) as error:
+        raise web.HTTPBadRequest(text="The form is malformed.") from error
+    return {name: value.replace("\r\n", "\n") for name, value in fields.items() if isinstance(value, str)}
+
+
+async def _add_headers(_: web.Request, response: web.StreamResponse) -> None:
+    response.headers.update(HEADERS)
+
+
+def _matches(given: str, secret: str) -> bool:
+    return given.isascii() and secrets.compare_digest(given, secret)
+
+
+def _format_code_spans(text: str) -> Markup:
+    """Escape text, and show the parts between backticks as code."""
+    parts = enumerate(text.split("`"))
+    return Markup().join(Markup("<code>{}</code>").format(part) if index % 2 else part for index, part in parts)

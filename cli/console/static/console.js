@@ -1,0 +1,57 @@
+// Optional enhancements. Every page also works without JavaScript.
+const $ = (selector) => document.querySelector(selector);
+const REFRESH_MS = 2000;
+
+// Unlike cookies, local storage is private to this port, so it can remember the session's path.
+if (document.body.dataset.root) localStorage.root = document.body.dataset.root;
+else if (localStorage.root) {
+  const root = localStorage.root;
+  delete localStorage.root;
+  if (location.pathname === "/" && !location.search) location.replace(`${root}/`);
+}
+
+let latest = 0;
+async function refresh() {
+  const request = ++latest;
+  const text = await fetch(location.href).then((response) => response.text()).catch(() => "");
+  if (request !== latest || $("a:active, button:active")) return; // Do not move the target of a click.
+  const page = new DOMParser().parseFromString(text, "text/html");
+  if ($("#unavailable")) return text && !page.getElementById("unavailable") && location.reload();
+  for (const region of document.querySelectorAll("[data-live]")) {
+    const fresh = page.getElementById(region.id);
+    $("#stale").hidden = Boolean(fresh);
+    if (!fresh || fresh.isEqualNode(region)) continue;
+    const focused = region.querySelector("a:focus")?.href;
+    region.replaceWith(fresh);
+    [...fresh.querySelectorAll("a")].find((link) => link.href === focused)?.focus();
+  }
+}
+
+async function poll() {
+  if (!document.hidden) await refresh();
+  setTimeout(poll, REFRESH_MS);
+}
+if ($("[data-live]")) setTimeout(poll, REFRESH_MS / 4);
+
+let debounce;
+$("#search")?.addEventListener("input", (event) => {
+  history.replaceState(null, "", `?${new URLSearchParams(new FormData(event.currentTarget))}`);
+  clearTimeout(debounce);
+  debounce = setTimeout(refresh, 150);
+});
+
+const examples = $("[data-examples]")?.dataset.examples;
+if (examples) {
+  const show = () => ($("#values").placeholder = JSON.parse(examples)[$("#type").value] ?? "");
+  $("#type").addEventListener("change", show);
+  show();
+}
+
+$("#file")?.addEventListener("change", async ({ target }) => ($("#text").value = await target.files[0].text()));
+$("[aria-invalid]")?.focus();
+
+addEventListener("submit", (event) => {
+  if (event.target.ariaBusy) event.preventDefault();
+  else if (event.target.method === "post") event.target.ariaBusy = "true";
+});
+addEventListener("pageshow", () => $("[aria-busy]")?.removeAttribute("aria-busy"));

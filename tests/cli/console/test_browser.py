@@ -1,0 +1,225 @@
+"""Each console flow in Chromium, confirmed with DNS queries and checked with axe."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import dns.message
+import dns.query
+import pytest
+from axe_playwright_python.base import AXE_SCRIPT
+from playwright.async_api import Page, async_playwright, expect
+
+from controllers.api.endpoint import ENDPOINT_RECORD_SETS
+from tests.cli.command import Cli, spawn
+from tests.cli.conftest import Up
+from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
+from tests.product.product import Product
+from tools.polling import poll_until
+
+TIMEOUT_MS = 90_000
+AXE_RUN = """async () => (await axe.run({resultTypes: ["violations"], preload: false})).violations
+    .filter(each => ["serious", "critical"].includes(each.impact)).map(each => [each.id, each.nodes[0].html])"""
+
+
+@dataclass
+class User:
+    page: Page
+    server: tuple[str, int]
+    domain: str
+
+    async def click(self, *names: str) -> None:
+        for name in names:
+            await self.page.locator(f':is(a, button):is(:text-is("{name}"), [aria-label="{name}"])').last.click()
+            await self.page.wait_for_load_state()
+
+    async def fill(self, **fields: str) -> None:
+        for name, value in fields.items():
+            await (self.page.select_option if name == "type" else self.page.fill)(f"[name={name}]:visible", value)
+
+    async def sees(self, text: str, selector: str = "main") -> None:
+        await expect(self.page.locator(selector)).to_contain_text(text, timeout=TIMEOUT_MS)
+
+    async def audit(self, text: str) -> None:
+        """Wait for text, and check the accessibility of the page."""
+        await self.sees(text)
+        await self.page.wait_for_load_state()
+        # A live refresh would detach the elements that axe is examining.
+        await self.page.evaluate(
+            "() => { Element.prototype.replace = Element.prototype.replaceWith; Element.prototype.replaceWith = () => {} }"
+        )
+        await self.page.evaluate(AXE_SCRIPT)
+        assert await self.page.evaluate(AXE_RUN) == []
+        await self.page.evaluate("() => { Element.prototype.replaceWith = Element.prototype.replace }")
+
+    async def resolves(self, name: str, *values: str, kind: str = "A") -> None:
+        def matches() -> bool:
+            query = dns.message.make_query(f"{name}.{self.domain}", kind)
+            answer = dns.query.tcp(query, self.server[0], 60, self.server[1]).answer
+            return {each.to_text() for rrset in answer for each in rrset} == set(values)
+
+        await asyncio.to_thread(poll_until, matches, f"{name} to resolve to {values}")
+
+
+async def run(cli: Cli, *args: str, stdin: str | None = None) -> str:
+    return await asyncio.to_thread(cli.ok, *args, stdin=stdin)
+
+
+async def recorded(cli: Cli, value: str, count: int) -> None:
+    await asyncio.to_thread(poll_until, lambda: cli.ok("zone", "history", "zone").count(value) >= count, "the history")
+
+
+@pytest.fixture
+async def page() -> AsyncIterator[Page]:
+    if (chromium := shutil.which("chromium")) is None:
+        pytest.skip("chromium is not on PATH")
+    arguments = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+    async with (
+        async_playwright() as playwright,
+        await playwright.chromium.launch(executable_path=chromium, args=arguments) as browser,
+    ):
+        page, errors = await browser.new_page(), list[Exception]()
+        page.set_default_timeout(TIMEOUT_MS)
+        page.on("pageerror", lambda error: errors.append(error))
+        yield page
+        assert errors == []
+
+
+@pytest.fixture
+async def user(served_zone: str, page: Page, url: str, up: Up, namespace: str) -> User:
+    await page.goto(url)
+    await page.goto(f"{page.url}zones/{namespace}/zone")
+    return User(page, up.dns, served_zone)
+
+
+async def test_first_zone_and_api_outage(page: Page, tmp_path: Path) -> None:
+    product = Product(tmp_path)
+    user = User(page, (product.dns.host, product.dns.port), "home.example")
+    try:
+        product.start()
+        with spawn("console", "--port=0", environment={"KUBECONFIG": str(product.kubeconfig)}) as console:
+            address, token = console.stdout.read_until("console  ").split()[1].split("?token=")
+            await page.goto(address)
+            await user.fill(token=token)
+            await user.click("Sign in", "Diagnostics")
+            await user.sees("is the leader")
+            await user.click("Zones", "Create your first zone")
+            await user.fill(zone="Home.Example.")
+            await user.click("Create zone", "Add the first record")
+            await user.fill(name="NAS", values="192.0.2.500", ttl="soon")
+            await user.click("Preview")
+            await user.sees("192.0.2.500", "#values-hint")
+            await user.audit("The TTL must be")
+            await user.fill(values="192.0.2.5", ttl="1m")
+            await user.click("Preview")
+            await user.audit("60 192.0.2.5")
+            await user.resolves("nas")
+            await user.click("Apply")
+            await user.resolves("nas", "192.0.2.5")
+
+            product.stop()
+            await page.wait_for_selector("#stale")
+            await user.click("Show details")
+            await user.sees("The API server is unavailable")
+            product.start()
+            await user.sees("192.0.2.5")
+    finally:
+        product.stop()
+
+
+async def test_edit_conflict_trace_delete_and_rollback(user: User, cli: Cli) -> None:
+    await run(cli, "record", "add", f"www.{user.domain}", "A", "192.0.2.1")
+    await user.click("Edit www A")
+    await user.fill(values="192.0.2.3")
+    await user.click("Preview")
+    await user.sees("Review the plan")
+    await run(cli, "record", "set", f"www.{user.domain}", "A", "192.0.2.2")
+    await user.click("Apply")
+    await user.sees("someone else changed this record")
+    await user.resolves("www", "192.0.2.2")
+    await user.click("Preview", "Apply")
+    await user.resolves("www", "192.0.2.3")
+    await user.click("www")
+    await user.audit("Matches")
+    await user.page.go_back()
+    await recorded(cli, "192.0.2.3", 1)
+    await user.click("Delete www A", "Delete")
+    await user.resolves("www")
+    await user.sees("No records yet")
+    await recorded(cli, "192.0.2.3", 2)
+    await user.click("History")
+    await user.audit("dns-api-console")
+    await user.page.get_by_text("Roll back").first.click()
+    await user.click("Apply")
+    await user.resolves("www", "192.0.2.3")
+
+    await user.click("Withdrawals")
+    await user.fill(name="www", address="192.0.2.3")
+    await user.click("Start verification", "Waive")
+    await user.fill(reason="Retired", reservation="/Service/default/web", uid="1234")
+    await user.click("Create waiver")
+    await user.sees("Ready:", "#withdrawals")
+    await user.click("Traffic")
+    await user.sees("NOERROR")
+
+
+async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
+    await user.click("Import")
+    await user.fill(text="$INCLUDE /etc/passwd")
+    await user.click("Preview")
+    await user.sees("$INCLUDE", "#text-hint")
+    await user.page.set_input_files(
+        "#file", {"name": "db", "mimeType": "text/plain", "buffer": b"$GENERATE 10-60 h$ 60 A 192.0.2.$"}
+    )
+    await expect(user.page.locator("#text")).not_to_have_value("$INCLUDE /etc/passwd", timeout=TIMEOUT_MS)
+    await user.click("Preview", "Apply", "Next")
+    await user.resolves("h60", "192.0.2.60")
+    await user.sees("51–51 of 51")
+    await user.fill(q="2.42")
+    await user.sees("h42", "#records")
+    async with user.page.expect_download() as download:
+        await user.click("Export")
+    assert "192.0.2.60" in (await (await download.value).path()).read_text()
+
+    guarded = zone_class()
+    guarded["spec"]["changeGuard"] = {"maxPercent": 1}
+    await run(cli, "apply", "-f", "-", stdin=to_yaml(guarded))
+    await run(cli, "wait", "zoneclass/class", "--for", "condition=Accepted")
+    await run(cli, "wait", "zone,rrset")
+    await user.click("Edit h42 A")
+    await user.fill(values="198.51.100.1")
+    await user.click("Preview")
+    await user.sees("The change guard will block")
+    await user.click("Apply", "Review")
+    await user.sees("192.0.2.42", "del")
+    await user.resolves("h42", "192.0.2.42")
+    await user.click("Approve")
+    await user.resolves("h42", "198.51.100.1")
+
+
+async def test_markup_is_inert(user: User, cli: Cli) -> None:
+    markup = "</textarea><img id=injected src=x onerror=window.ran=1>"
+    await user.page.emulate_media(color_scheme="dark")
+    await user.click("Add record")
+    await user.fill(name="text", type="TXT", values=markup)
+    for step in ("Preview", "Back", "Preview", "Apply"):
+        await user.click(step)
+        await user.sees(markup)
+        assert await user.page.locator("#injected").count() == 0
+    await user.resolves("text", f'"{markup}"', kind="TXT")
+    inline = (
+        "document.head.append(Object.assign(document.createElement('script'), {text: 'window.ran = 1'})), window.ran"
+    )
+    assert await user.page.evaluate(inline) is None
+
+    spec = {"hostnames": [f"app.{user.domain}"], "targets": [{"type": "IPAddress", "value": "192.0.2.9"}]}
+    source = manifest("EndpointRecordSet", "app", spec) | {"apiVersion": ENDPOINT_RECORD_SETS.api_version}
+    flux = record_set("git", labels={"kustomize.toolkit.fluxcd.io/name": "dns"})
+    await run(cli, "apply", "-f", "-", stdin=to_yaml(source, flux, record_set("copy", owner="git")))
+    for text in ("Read-only", "Flux", "RecordSetConflict"):
+        await user.sees(text, "#records")
+    await user.audit("Fix:")

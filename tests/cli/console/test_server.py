@@ -1,0 +1,175 @@
+"""The console's security, permissions and life cycle, without a browser."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import signal
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+from unittest.mock import AsyncMock
+
+import aiohttp
+import pytest
+from aiohttp.test_utils import TestServer as AppServer
+from yarl import URL
+
+from cli.api.connection import Connection
+from cli.console.cluster import Cluster
+from cli.console.command import VIEWS
+from cli.console.server import COOKIE, Console
+from cli.console.traffic import METRIC, Traffic
+from kube.config import connect
+from kube.errors import Forbidden
+from standalone.up.web_console import Sample
+from tests.cli.command import Cli, spawn
+from tests.cli.conftest import Up
+from tools.polling import poll_until
+
+
+@dataclass
+class Session:
+    http: aiohttp.ClientSession
+    root: str
+    csrf: str
+
+    async def send(self, path: str, form: dict[str, str] | None = None, **headers: str) -> tuple[int, str]:
+        method, data = ("GET", None) if form is None else ("POST", {"csrf": self.csrf, **form})
+        async with self.http.request(method, self.root + path, data=data, headers=headers) as response:
+            assert "default-src 'none'" in response.headers["Content-Security-Policy"]
+            return response.status, await response.text()
+
+
+def form_value(html: str, name: str) -> str:
+    return str(re.findall(rf'name="{name}" value="([^"]+)"', html)[0])
+
+
+@asynccontextmanager
+async def sign_in(url: str) -> AsyncIterator[Session]:
+    async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as http, http.get(url) as response:
+        yield Session(http, str(response.url).rstrip("/"), form_value(await response.text(), "csrf"))
+
+
+def paths(namespace: str) -> list[str]:
+    return [re.sub("{.*}", f"{namespace}/zone", path) for path in VIEWS]
+
+
+async def test_every_route_needs_a_session_and_csrf_token(url: str) -> None:
+    async with sign_in(url) as session:
+        for path in [*paths("default"), "/logout"]:
+            assert (await session.send(path, {"csrf": "ü"}))[0] == 403
+        session.http.cookie_jar.clear()
+        for path in paths("default"):
+            assert (await session.send(path))[0] == (await session.send(path, {}))[0] == 401
+        for token in ("", "wrong", "ü"):
+            async with session.http.get(URL(url).with_query(token=token)) as response:
+                assert response.status == 401
+                assert URL(session.root).path not in await response.text()
+
+
+async def test_other_hosts_and_origins_are_rejected(url: str) -> None:
+    async with sign_in(url) as session:
+        assert (await session.send("/", Host="attacker.test"))[0] == 403
+        for origin in ("null", "http://attacker.test", "http://127.0.0.1:1"):
+            assert (await session.send("/logout", {}, Origin=origin))[0] == 403
+        assert (await session.send("/"))[0] == 200
+
+
+async def test_cookie_is_private_and_revocable(url: str) -> None:
+    async with sign_in(url) as session:
+        (cookie,) = session.http.cookie_jar
+        assert cookie["httponly"]
+        assert not session.http.cookie_jar.filter_cookies(URL("http://127.0.0.1:1/zones"))
+        await session.send("/logout", {})
+        assert (await session.send("/", Cookie=f"{COOKIE}={cookie.value}"))[0] == 401
+
+
+@pytest.fixture
+def update_key(cli: Cli, served_zone: str) -> str:
+    return str(re.findall(r"[\w+/]{43}=", cli.ok("key", "create", "router", "--zone", "zone"))[0])
+
+
+async def test_pages_contain_no_secrets(url: str, up: Up, namespace: str, update_key: str) -> None:
+    secrets = [update_key, URL(url).query["token"], (up.kubeconfig.parent / "token").read_text().strip()]
+    async with sign_in(url) as session:
+        for path in set(paths(namespace)) - {"/doctor"}:  # It queries public DNS. The browser tests cover it.
+            status, text = await session.send(f"{path}?name={namespace}.test&page=x&to=0")
+            assert status < 500, path
+            assert [each for each in secrets if each in text] == []
+
+
+async def test_namespace_permissions_apply(
+    up: Up, namespace: str, served_zone: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with connect(up.kubeconfig) as client:
+        send, methods = client._send, {"GET", "POST"}
+
+        async def authorize(method: str, path: str, *args: Any, **kwargs: Any) -> Any:
+            if method not in methods or not re.search(f"/namespaces/{namespace}/(zones|recordsets)", path):
+                raise Forbidden("denied by RBAC", code=403)
+            return await send(method, path, *args, **kwargs)
+
+        monkeypatch.setattr(client, "_send", authorize)
+        cluster, zone = Cluster(Connection(client, namespace, "test"), None, "system"), f"/zones/{namespace}/zone"
+        async with (
+            AppServer(Console(cluster, "t", VIEWS).app) as server,
+            sign_in(str(server.make_url("/?token=t"))) as session,
+        ):
+            assert served_zone in (await session.send("/"))[1]
+            assert (await session.send("/zones/default/zone"))[0] == 403
+            form = {"name": "www", "values": "192.0.2.7"}
+            form["confirm"] = form_value((await session.send(f"{zone}/record", form))[1], "confirm")
+            methods.remove("POST")
+            assert "denied by RBAC" in (await session.send(f"{zone}/record", form))[1]
+            methods.add("POST")
+            assert "Saved www" in (await session.send(f"{zone}/record", form))[1]
+            assert "192.0.2.7" in (await session.send(f"{zone}/export"))[1]
+        await cluster.close()
+
+
+async def test_up_avoids_a_taken_port_and_its_console_ends_with_it(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        addresses = ["--api=127.0.0.1:0", "--dns=127.0.0.1:0", f"--console=127.0.0.1:{taken.getsockname()[1]}"]
+        with spawn("up", f"--data-dir={tmp_path}/data", *addresses, environment={"HOME": str(tmp_path)}) as process:
+            url = process.stdout.read_until("  console ").split()[1]
+            async with sign_in(url) as session:
+                assert "No zones yet" in (await session.send("/"))[1]
+            os.kill(process.pid, signal.SIGKILL)
+
+            def is_closed() -> bool:
+                with socket.socket() as probe:
+                    return probe.connect_ex(("127.0.0.1", URL(url).port)) != 0
+
+            poll_until(is_closed, "the console to exit")
+
+
+def test_rates_survive_restarted_and_new_servers() -> None:
+    traffic = Traffic()
+    traffic.samples += [
+        Sample(0, {"a": {"NOERROR": 100}}),
+        Sample(5, {"a": {"NOERROR": 150, "NXDOMAIN": 5}, "b": {"NOERROR": 9000}}),
+        Sample(10, {"a": {"NOERROR": 10}, "b": {"NOERROR": 9005}}),
+    ]
+    summary = traffic.summarize()
+    assert summary is not None
+    assert (summary["rates"], summary["totals"]) == ([11, 3], {"NOERROR": 65, "NXDOMAIN": 5})
+
+
+async def test_pod_metrics_are_read_through_the_api_server() -> None:
+    client, traffic = AsyncMock(), Traffic()
+    client.list.return_value.items = [
+        {"metadata": {}, "ports": [{"port": 8080}], "endpoints": [{"targetRef": {"name": "a"}}]}
+    ]
+    client.get_text.return_value = "".join(
+        f'{METRIC}{{rcode="NOERROR",transport="{each}"}} 2\n' for each in ("udp", "tcp")
+    )
+    task = asyncio.create_task(traffic.scrape(client, "dns", ()))
+    await asyncio.to_thread(poll_until, lambda: bool(traffic.samples), "a sample")
+    task.cancel()
+    await asyncio.wait([task])
+    assert traffic.samples[0].counts == {"/api/v1/namespaces/dns/pods/a:8080/proxy/metrics": {"NOERROR": 4}}
