@@ -29,7 +29,7 @@ from controllers.api.group import API_VERSION, CONFIRM_CHANGE, ZONE_CLASSES, ZON
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
 from controllers.api.zone import parse_zone
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
-from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, NotFound
+from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from zonemodel.records import BODY_FIELDS, RecordType
@@ -80,9 +80,12 @@ async def create_zone(request: Request) -> Page | Redirect:
     namespace = request.field("namespace") or request.cluster.namespace
     if request.is_post:
         with _collect(errors):
+            domain = parse_domain(request.field("zone"))
+            if any(each["spec"]["domainName"] == domain for each in await list_visible(client, ZONES, namespace)):
+                raise InputError("zone", f"a Zone for {domain} already exists")
             manifests = await lifecycle.build_zone(
                 client,
-                parse_domain(request.field("zone")),
+                domain,
                 namespace,
                 zone_class=request.field("class") or None,
                 name_servers=request.field("servers").split(),
@@ -90,7 +93,7 @@ async def create_zone(request: Request) -> Page | Redirect:
             )
             zone = await lifecycle.create_zone(client, manifests)
             await wait_for(client, ZONES, [zone], is_served, WAIT_S)
-            return Redirect(zone_path(zone), f"Created {zone['spec']['domainName']}.")
+            return Redirect(zone_path(zone), f"Created {domain}.")
     try:
         classes = [str(ObjectKey.parse(each)) for each in await list_visible(client, ZONE_CLASSES, namespace)]
     except Forbidden:
@@ -139,10 +142,9 @@ async def _review(
     client, changes = request.cluster.client, [each for each in changes if each.old != each.new]
     token = hashlib.sha256(repr([(_version(each.old), each.format_lines()) for each in changes]).encode()).hexdigest()
     if request.is_post and request.field("confirm") == token:
-        pending = await wait_for_changes(client, await apply_changes(client, changes, FIELD_MANAGER), WAIT_S)
+        state = await _await_outcome(request, await apply_changes(client, changes, FIELD_MANAGER))
         subject = changes[0].record if len(changes) == 1 else pluralize(len(changes), "record set")
         verb = "Saved" if any(each.new for each in changes) else "Deleted"
-        state = "Check the status below for progress." if pending else "The change is live."
         is_large = len(await request.cluster.records(zone)) > PAGE_SIZE
         search = f"?q={changes[0].record.fqdn}" if is_large and len(changes) == 1 else ""
         return Redirect(zone_path(zone) + search, f"{verb} {subject}. {state}")
@@ -165,6 +167,13 @@ async def _review(
                 )
     rows = [(each.record.name, each.record.type, _lines(each.old), _lines(each.new)) for each in changes]
     return _plan_page(request, zone, token, rows=rows, notes=[*notes, *warnings], rejected=rejected, report=report)
+
+
+async def _await_outcome(request: Request, written: list[Change]) -> str:
+    with suppress(KubeError):  # The write succeeded even if the user cannot watch it.
+        if not await wait_for_changes(request.cluster.client, written, WAIT_S):
+            return "The change is live."
+    return "Check the status below for progress."
 
 
 def _plan_page(request: Request, zone: Manifest, token: str, **context: object) -> Page:
@@ -209,8 +218,8 @@ async def rollback(request: Request) -> Page | Redirect:
         raise CommandError("Select a revision on the History page.")
     plan = await plan_rollback(client, ObjectKey.parse(zone), int(request.field("to")))
     if request.is_post and request.field("confirm") == plan.token:
-        await apply_rollback(client, plan)
-        return Redirect(zone_path(zone), f"Rolled back to revision {plan.revision}.")
+        state = await _await_outcome(request, await apply_rollback(client, plan))
+        return Redirect(zone_path(zone), f"Saved the rollback to revision {plan.revision}. {state}")
     rows = [
         (each.name, each.type, format_content(each.type, each.old), format_content(each.type, each.new))
         for each in (step.change for step in plan.steps)

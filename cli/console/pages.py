@@ -38,7 +38,7 @@ from zonemodel.records import RecordType
 from zonemodel.zonefile.codec import format_zone_file
 
 PAGE_SIZE: Final = 50
-QUERY_TIMEOUT_S: Final = 3
+QUERY_TIMEOUT_S: Final = 5
 
 
 def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:

@@ -154,7 +154,7 @@ class Console:
                 title, fix = "A required resource is not installed", "run `dns-api doctor`"
             case NotFound():
                 title = "Not found"
-        down = isinstance(error, RetryableError)
+        down = isinstance(error, RetryableError | ResourceNotServed)
         return Page("error", error.code or 503, title=title, lines=list(format_api_error(error)), fix=fix, down=down)
 
     def _render(self, request: web.Request, page: Page, **shared: Any) -> web.Response:
