@@ -48,7 +48,8 @@ class NameServer:
             config.limits.udp_payload_bytes,
             plane.transfer_encoder,
         )
-        forwarder = UpdateForwarder(config.update_gateway, self.transfers.keys) if config.update_gateway else None
+        gateway = config.update_gateway
+        forwarder = UpdateForwarder(gateway, self.transfers.keys, config.update_secrets) if gateway else None
         self.listeners = Listeners(config, plane, self.transfers.delegate, forwarder)
         self.failed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.is_draining = False

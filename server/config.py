@@ -7,7 +7,7 @@ from pathlib import Path
 
 from kube.client import Client
 from server.answer.chaos import ChaosConfig
-from server.answer.forward import Gateway
+from server.answer.forward import Gateway, SecretLookup
 from server.protocol.address import PRIVATE, Address, NetworkSet
 from server.transfer.config import TransferConfig
 
@@ -103,6 +103,7 @@ class ServerConfig:
         minimal_responses: Whether to omit the addresses of MX, SRV, SVCB and HTTPS targets.
         rotate_addresses: Whether to vary the order of A and AAAA answers.
         update_gateway: Where to forward dynamic updates. Without it, they get NOTIMP.
+        update_secrets: The secrets of a gateway in this process, which let authentic updates bypass a flood.
     """
 
     listen: tuple[Address, ...]
@@ -128,3 +129,4 @@ class ServerConfig:
     minimal_responses: bool = False
     rotate_addresses: bool = False
     update_gateway: Gateway | None = None
+    update_secrets: SecretLookup | None = None

@@ -36,6 +36,8 @@ CORE_FINALIZERS: Final = frozenset(
 )
 PROVIDER_FINALIZERS: Final = frozenset({PROVIDER_FINALIZER, *(f"{each}/zoneunit-finalizer" for each in _GO_PROVIDERS)})
 GO_ENDPOINT_FINALIZER: Final = f"endpoint.{GROUP}/generated-recordsets"
+WRITE_IN_PROGRESS: Final = f"{GROUP}/write-in-progress"
+"""Marks a ZoneUnit part while the rest of an atomic change is written to other parts. Providers wait for its removal."""
 RECONCILE_REQUEST: Final = f"{GROUP}/reconcile-request"
 DESCRIPTION: Final = f"{GROUP}/description"
 CONFIRM_CHANGE: Final = f"{GROUP}/confirm-change"

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import hmac
+import math
 import time
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
@@ -10,22 +12,34 @@ from contextlib import aclosing, closing
 from typing import Final
 
 import structlog
+from dns.rcode import Rcode
 
 from kube.ratelimit import TokenBucket
-from server.answer.compose import Rcode
 from server.answer.query import Query
 from server.protocol.address import Address
-from server.protocol.keyring import KeyStore
-from server.protocol.tsig import read_tsig
+from server.protocol.keyring import KeyStore, TsigAlgorithm, TsigKey
+from server.protocol.tsig import MacChain, read_tsig, strip_tsig
 from server.protocol.wire import ForwardedReply
+from zonemodel.name import WireName, wire_labels
 
 Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
 """A function that takes a request and the client's address, and yields the responses."""
+SecretLookup = Callable[[str], bytes | None]
 
 MAX_PENDING: Final = 512
 MAX_PENDING_PER_CLIENT: Final = 128
-UDP_RATE_PER_S: Final = 500
-UDP_CLIENT_RATE_PER_S: Final = 200
+UDP_RATE_PER_S: Final = 100
+UDP_CLIENT_RATE_PER_S: Final = 50
+UDP_VERIFIED_RATE_PER_S: Final = 200
+"""The separate rate of each address and key that the gateway has accepted a request from."""
+REJECTED_BYTES_PER_S: Final = 32 * 1024
+"""Above this rate, rejections over TCP are delayed. That stalls only the connections that cause them."""
+MAX_REJECTION_DELAY_S: Final = 5.0
+_REQUEST_OVERHEAD_BYTES: Final = 512
+_BURST_S: Final = 4
+_MAX_VERIFIED: Final = 4096
+_ALGORITHMS: Final = {each.wire: each for each in TsigAlgorithm}
+_PROCESSED: Final = frozenset({Rcode.NOERROR, Rcode.NXDOMAIN, Rcode.YXDOMAIN, Rcode.YXRRSET, Rcode.NXRRSET})
 _CLIENT_BUCKETS: Final = 1024
 _CONNECT_TIMEOUT_S: Final = 2.0
 _RESPONSE_TIMEOUT_S: Final = 120.0
@@ -52,38 +66,78 @@ async def exchange(address: Address, packet: bytes, client: str) -> AsyncGenerat
 class UpdateForwarder:
     """A bounded relay. Limits apply separately to UDP and TCP and to signed and unsigned requests."""
 
-    def __init__(self, gateway: Gateway, keys: KeyStore) -> None:
+    def __init__(self, gateway: Gateway, keys: KeyStore, secrets: SecretLookup | None) -> None:
         self._gateway = gateway
         self._keys = keys
+        self._secrets = secrets
         self._pending: Counter[object] = Counter()
         self._buckets: dict[object, TokenBucket] = {}
+        self._verified: dict[object, TokenBucket] = {}
+        self._next_rejection_at = -math.inf
 
     def has_unknown_key(self, query: Query) -> bool:
         """Return whether a query is signed with a key that is not one of the server's transfer keys."""
-        try:
-            offset = query.tsig_offset
-            return offset is not None and self._keys.keyring.get(read_tsig(query.packet, offset).key_name) is None
-        except ValueError:
-            return False
+        name = _read_key_name(query)
+        return name is not None and self._keys.keyring.get(name) is None
+
+    def reject(self, query: Query, reply: bytes) -> bytes | ForwardedReply:
+        """Send `reply` to a request that is not worth forwarding."""
+        delay_s = self._charge_rejection(query)
+        return ForwardedReply(_delayed(reply, delay_s), reply) if delay_s else reply
 
     def forward(self, query: Query, fallback: bytes, limit_bytes: int) -> bytes | ForwardedReply:
         """Relay a request. `fallback` is sent if the gateway is overloaded or down, or rejects an unsigned request."""
         signed = query.tsig_offset is not None
-        if query.transport or (
-            self._allow((signed, hash(query.client) % _CLIENT_BUCKETS), UDP_CLIENT_RATE_PER_S)
-            and self._allow(signed, UDP_RATE_PER_S)
-        ):
+        if query.transport or self._allow_datagram(query, signed):
             return ForwardedReply(self._relay(query, fallback, limit_bytes), fallback)
         return _truncated(fallback) if signed else fallback
 
+    def _allow_datagram(self, query: Query, signed: bool) -> bool:
+        name = _read_key_name(query)
+        if name and self._is_authentic(query, name) and self._allow(name, UDP_VERIFIED_RATE_PER_S):
+            return True
+        if bucket := self._verified.get((query.client, name)):
+            return bucket.try_acquire(time.monotonic())
+        client = (signed, hash(query.client) % _CLIENT_BUCKETS)
+        return self._allow(client, UDP_CLIENT_RATE_PER_S) and self._allow(signed, UDP_RATE_PER_S)
+
+    def _is_authentic(self, query: Query, name: WireName) -> bool:
+        secret = self._secrets(b".".join(wire_labels(name)).decode("latin-1")) if self._secrets else None
+        if not secret or query.tsig_offset is None:
+            return False
+        tsig = read_tsig(query.packet, query.tsig_offset)
+        if tsig.algorithm not in _ALGORITHMS or abs(time.time() - tsig.time_s) > tsig.fudge_s:
+            return False
+        chain = MacChain(TsigKey(name, _ALGORITHMS[tsig.algorithm], secret))
+        return hmac.compare_digest(
+            tsig.mac, chain.mac(strip_tsig(query.packet, query.tsig_offset, tsig.original_id), tsig)
+        )
+
     def _allow(self, bucket: object, rate_per_s: int) -> bool:
-        now_s = time.monotonic()
         if bucket not in self._buckets:
-            self._buckets[bucket] = TokenBucket(rate_per_s, rate_per_s, now_s)
-        return self._buckets[bucket].try_acquire(now_s)
+            self._buckets[bucket] = _new_bucket(rate_per_s)
+        return self._buckets[bucket].try_acquire(time.monotonic())
+
+    def _charge_rejection(self, query: Query) -> float:
+        """Return the seconds by which to delay a rejection."""
+        if not query.transport:
+            return 0.0
+        now_s, cost_s = time.monotonic(), (len(query.packet) + _REQUEST_OVERHEAD_BYTES) / REJECTED_BYTES_PER_S
+        delay_s = min(max(self._next_rejection_at - now_s, -_BURST_S) + cost_s, MAX_REJECTION_DELAY_S)
+        self._next_rejection_at = now_s + delay_s
+        return max(delay_s, 0.0)
+
+    def _record_result(self, query: Query, rcode: int) -> None:
+        sender = (query.client, _read_key_name(query))
+        if rcode in _PROCESSED and sender[1] is not None:
+            self._verified[sender] = self._verified.pop(sender, _new_bucket(UDP_VERIFIED_RATE_PER_S))
+            if len(self._verified) > _MAX_VERIFIED:
+                del self._verified[next(iter(self._verified))]
+        elif rcode == Rcode.NOTAUTH:
+            self._verified.pop(sender, None)
 
     async def _relay(self, query: Query, fallback: bytes, limit_bytes: int) -> AsyncGenerator[bytes]:
-        signed, answered = query.tsig_offset is not None, False
+        signed, answered, rejection = query.tsig_offset is not None, False, fallback
         group = (signed, query.transport)
         if self._pending[group] < MAX_PENDING and self._pending[group, query.client] < MAX_PENDING_PER_CLIENT:
             slots = Counter[object]((group, (group, query.client)))
@@ -91,16 +145,38 @@ class UpdateForwarder:
             try:
                 async with aclosing(self._gateway(query.packet, query.client)) as replies:
                     async for reply in replies:
-                        if signed or reply[3] & 0xF == Rcode.NOERROR:
+                        rcode, sent = reply[3] & 0xF, reply if len(reply) <= limit_bytes else _truncated(fallback)
+                        if signed:
+                            self._record_result(query, rcode)
+                        if rcode in _PROCESSED:
                             answered = True
-                            yield reply if len(reply) <= limit_bytes else _truncated(fallback)
+                            yield sent
+                        elif signed:
+                            rejection = sent
             except OSError as error:
                 if self._allow("log", 1):
                     log.warning("Cannot reach the update gateway.", error=repr(error))
             finally:
                 self._pending -= slots
         if not answered:
-            yield fallback
+            await asyncio.sleep(self._charge_rejection(query) if signed else 0)
+            yield rejection
+
+
+def _new_bucket(rate_per_s: int) -> TokenBucket:
+    return TokenBucket(rate_per_s, _BURST_S * rate_per_s, time.monotonic())
+
+
+def _read_key_name(query: Query) -> WireName | None:
+    try:
+        return None if query.tsig_offset is None else read_tsig(query.packet, query.tsig_offset).key_name
+    except ValueError:
+        return None
+
+
+async def _delayed(reply: bytes, delay_s: float) -> AsyncGenerator[bytes]:
+    await asyncio.sleep(delay_s)
+    yield reply
 
 
 def _truncated(reply: bytes) -> bytes:

@@ -125,9 +125,9 @@ class Responder:
     def _forward(self, forwarder: UpdateForwarder, query: Query) -> Reply:
         question = query.question
         if question is None or query.malformed:
-            return self._reply_without_question(query, FORMERR)
+            return forwarder.reject(query, self._reply_without_question(query, FORMERR))
         if query.tsig_offset is None:
-            return self._reject(query, question, PROHIBITED)
+            return forwarder.reject(query, self._reject(query, question, PROHIBITED))
         if question.qtype == rdtype.AXFR and not query.transport:
             return self._reject(query, question, FORMERR)
         return forwarder.forward(query, self._reject(query, question, NOT_READY), self._limit_bytes(query))

@@ -14,12 +14,15 @@ import pytest
 
 from controllers.api.group import RECORD_SETS
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
+from controllers.apps.update.controller import UpdateReconciler
 from controllers.apps.update.listener import listen
 from controllers.apps.update.writer import Transaction
 from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.manager import build_update_gateway
+from controllers.providers.hosted.zoneunit.publisher import SnapshotPublisher
 from kube.client import Client
-from kube.errors import Forbidden, Unavailable
+from kube.errors import Conflict, Forbidden, Unavailable
 from server.answer.forward import exchange
 from server.config import Address, ServerConfig
 from tests.conformance.drivers import rrset
@@ -172,3 +175,42 @@ def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypat
     with scenario.gateway():
         assert scenario.run(replay()) == "BADTIME"
     assert scenario.served() == [0, 0, 0]
+
+
+def test_update_that_spans_parts_is_published_at_once(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
+    scenario, published, writes = Scenario(harness, "hosted"), set(), count()
+    patch, publish = ZoneUnitWriter._patch, SnapshotPublisher.publish
+
+    async def interrupt_second_write(*args: Any, **options: Any) -> None:
+        if next(writes) == 1:
+            await asyncio.sleep(0.3)  # Gives the provider a chance to see only the first write.
+            raise Conflict("interrupted")
+        await patch(*args, **options)
+
+    async def record_ttls(self: SnapshotPublisher, view: Any, *args: Any) -> Any:
+        if view.main.spec.zone.domain_name == scenario.domain:
+            published.add(tuple(part.spec.record_sets[0].ttl for part in view.parts))
+        return await publish(self, view, *args)
+
+    with scenario.gateway():
+        assert scenario.send(*INITIAL) == "NOERROR"
+        monkeypatch.setattr(ZoneUnitWriter, "_patch", interrupt_second_write)
+        monkeypatch.setattr(SnapshotPublisher, "publish", record_ttls)
+        assert scenario.send(*(line.replace("60", "90") for line in INITIAL)) == "NOERROR"
+    assert published - {(60, 60)} == {(90, 90)}
+
+
+def test_stalled_namespace_cannot_occupy_all_workers(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.update.controller.WORKERS", 3)
+    monkeypatch.setattr("controllers.apps.update.controller.WORKERS_PER_NAMESPACE", 2)
+    scenario, recover = Scenario(harness, "hosted"), UpdateReconciler._recover
+    for name in "abc":
+        scenario.run(harness._client.create(UPDATE_KEYS, key_manifests("default", name, zoneRef={"name": name})[2]))
+
+    async def stall(self: UpdateReconciler, scope: Any) -> None:
+        await (recover(self, scope) if scope.namespace == OWNER else asyncio.Event().wait())
+
+    monkeypatch.setattr(UpdateReconciler, "_recover", stall)
+    with scenario.gateway():
+        assert scenario.send("present @") == "NOERROR"

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 from collections.abc import AsyncGenerator
 from functools import partial
 
 import dns.message
+import dns.rcode
 import dns.tsig
 import pytest
 
+from kube.ratelimit import TokenBucket
 from server.answer.forward import exchange
 from server.config import Address, ServerConfig
 from tests.product.update.client import Updater
@@ -17,6 +20,7 @@ from tests.server.async_server import ANY_PORT, query_rdata, run_server, wait_un
 from tools.ports import free_port
 
 KEY = dns.tsig.Key("key.default", bytes(32))
+FORGED = dns.tsig.Key("forged.default", bytes(32))
 
 
 async def test_stalled_gateway_gets_a_bounded_number_of_signed_updates(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -45,3 +49,40 @@ async def test_unreachable_gateway_fails_only_updates() -> None:
         updater = Updater(server.ports[0], "example.test", KEY)
         assert await updater.send_wire(updater.build().to_wire()) == "SERVFAIL"
         assert await query_rdata(server, "example.test", "SOA") == "REFUSED"
+
+
+async def accept_only_key(packet: bytes, client: str) -> AsyncGenerator[bytes]:
+    request = dns.message.from_wire(packet, {key.name: key for key in (KEY, FORGED)})
+    response = dns.message.make_response(request)
+    response.set_rcode(dns.rcode.NOERROR if request.keyname == KEY.name else dns.rcode.NOTAUTH)
+    yield response.to_wire()
+
+
+async def test_excess_rejections_stall_only_their_connections(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("server.answer.forward.REJECTED_BYTES_PER_S", 1)
+    monkeypatch.setattr("server.answer.forward.MAX_REJECTION_DELAY_S", 600)
+    async with run_server(ServerConfig((ANY_PORT,), update_gateway=accept_only_key)) as server:
+        valid, forged, unsigned = (Updater(server.ports[0], "example.test", key) for key in (KEY, FORGED, None))
+        wires = (forged.build().to_wire(), unsigned.build().to_wire(), valid.build().to_wire()[:-1])
+        stalled = [asyncio.create_task(valid.send_wire(wire)) for wire in wires]
+        assert {await valid.send() for _ in range(10)} == {"NOERROR"}
+        assert [task.cancel() for task in stalled] == [True] * 3
+        await asyncio.wait(stalled)
+
+
+@pytest.mark.parametrize("has_secrets", [False, True])
+async def test_forged_datagrams_do_not_lock_out_a_valid_key(monkeypatch: pytest.MonkeyPatch, has_secrets: bool) -> None:
+    monkeypatch.setattr("server.answer.forward._new_bucket", lambda _: TokenBucket(0, 2, 0))
+    secrets = {"key.default": KEY.secret, "forged.default": b"another secret"}.get if has_secrets else None
+    async with run_server(ServerConfig((ANY_PORT,), update_gateway=accept_only_key, update_secrets=secrets)) as server:
+        valid, forged = (Updater(server.ports[0], "example.test", key) for key in (KEY, FORGED))
+
+        async def is_truncated(updater: Updater) -> bool:
+            with socket.socket(type=socket.SOCK_DGRAM) as sock:
+                sock.settimeout(60)
+                sock.sendto(updater.build().to_wire(), ("127.0.0.1", updater.port))
+                return bool((await asyncio.to_thread(sock.recv, 512))[2] & 0x02)
+
+        assert [await is_truncated(forged) for _ in range(3)] == [False, False, True]
+        assert await is_truncated(valid) is not has_secrets
+        assert await valid.send() == await valid.send(udp=True) == "NOERROR"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -41,6 +42,10 @@ TIMEOUT_S: Final = 30.0
 PROVIDER_WAIT_S: Final = 1.5
 """How long an accepted update waits for a cloud provider to report a conflict. Some clients time out after two seconds."""
 EXPIRY_RETRY_S: Final = 60.0
+WORKERS: Final = 64
+WORKERS_PER_NAMESPACE: Final = 16
+"""A worker waits for publication, so one tenant's stalled zones could otherwise occupy them all."""
+_BUSY_RETRY_S: Final = 0.2
 _DENIALS: Final = (BadRequest, Forbidden, Invalid, TooLarge)
 _PROVIDER_REJECTIONS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
@@ -71,7 +76,8 @@ class UpdateReconciler:
         """Scopes with a write that the cache may not show."""
         self._waiters: dict[Scope, asyncio.Event] = {}
         self._expiry_retry_at: dict[Scope, float] = {}
-        self.controller = Controller("update", self.reconcile, workers=32)
+        self._busy: Counter[str] = Counter()
+        self.controller = Controller("update", self.reconcile, workers=WORKERS)
         self._watches = Watches()
         self._watches.watch(context.record_sets, self._scopes_for_record_set, self.controller)
         self._watches.watch(context.zone_units, self._scopes_for_unit, self.controller)
@@ -87,6 +93,9 @@ class UpdateReconciler:
         self.controller.enqueue(Scope.of(update.key))
 
     async def reconcile(self, scope: Scope) -> Requeue | None:
+        if self._busy[scope.namespace] >= WORKERS_PER_NAMESPACE:
+            return Requeue(_BUSY_RETRY_S)
+        self._busy[scope.namespace] += 1
         batch = self._queues.pop(scope, [])
         try:
             await self._recover(scope)
@@ -102,6 +111,7 @@ class UpdateReconciler:
             )
             wait_s = TIMEOUT_S
         finally:
+            self._busy -= Counter([scope.namespace])
             _fail(batch, RejectedError("The update could not be stored. See the gateway's log.", Rcode.SERVFAIL))
         return Requeue(wait_s) if wait_s < math.inf else None
 

@@ -59,6 +59,11 @@ class UpdateGateway:
                 finally:
                     self.ready.clear()
 
+    def cached_secret(self, name: str) -> bytes | None:
+        """Return the last known secret for a TSIG name. It is good for prioritizing requests, not for authorizing them."""
+        key = self._keys.find(name) if self.ready.is_set() else None
+        return self._keys.state(key).secret if key else None
+
     async def handle(self, wire: bytes, client: str, udp: bool = False) -> AsyncGenerator[bytes]:
         """Yield the responses to any packet."""
         if len(wire) < 12 or wire[2] & 0x80:
@@ -175,6 +180,8 @@ def _answer(request: Request, view: ZoneView, key: UpdateKey | None) -> Iterable
         if (name, request.rdtype) != (APEX, RdataType.NS):
             view.authorize(key, name, request.rdtype)
         answer = [each for each in view.visible(key, [name]) if request.rdtype in (each.rdtype, RdataType.ANY)]
+    if request.rdtype == RdataType.NS and name != APEX:  # Terraform reads the whole authority section as NS records.
+        return [request.reply(authority=answer, referral=bool(answer))]
     return [request.reply(answer, [] if answer else [soa])]
 
 

@@ -81,10 +81,13 @@ class KeyStore:
                 result.set_result(None)
         return self._states[key.meta.uid]
 
+    def find(self, key_name: str) -> UpdateKey | None:
+        name, _, namespace = key_name.lower().rpartition(".")
+        return self.informer.get(ObjectKey(namespace, name))
+
     async def authenticate(self, request: Request) -> UpdateKey:
         """Verify a signature with cached data. Raises RejectedError or KubeError."""
-        name, _, namespace = request.key_name.to_text(omit_final_dot=True).lower().rpartition(".")
-        if (key := self.informer.get(ObjectKey(namespace, name))) is None:
+        if (key := self.find(request.key_name.to_text(omit_final_dot=True))) is None:
             raise RejectedError("Unknown key. A key's name is NAME.NAMESPACE.", Rcode.NOTAUTH, Rcode.BADKEY)
         state = self.state(key)
         async with state.lock:
@@ -161,7 +164,9 @@ class KeyStore:
             return "InvalidName", f"The TSIG name {error}. Use a shorter name."
         except RejectedError as error:
             return "ZoneNotResolved", str(error)
-        if not await self._read_secret(key):
+        state = self.state(key)
+        state.secret = await self._read_secret(key)
+        if not state.secret:
             ref = key.spec.secret_ref
             expected = f"the base64 text of at least {MIN_SECRET_BYTES} bytes"
             return "InvalidSecret", f'Secret {ref.name} must exist, and its entry "{ref.key}" must be {expected}.'

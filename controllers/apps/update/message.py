@@ -128,9 +128,15 @@ class Request:
     def reject(self, error: RejectedError) -> bytes:
         return self._finish(self._start(error.rcode & 0xF), error)
 
-    def reply(self, answer: Iterable[dns.rrset.RRset] = (), authority: Iterable[dns.rrset.RRset] = ()) -> bytes:
+    def reply(
+        self,
+        answer: Iterable[dns.rrset.RRset] = (),
+        authority: Iterable[dns.rrset.RRset] = (),
+        *,
+        referral: bool = False,
+    ) -> bytes:
         """Build a response, which is truncated if it exceeds the transport's limit."""
-        flags = dns.flags.AA if self.opcode == dns.opcode.QUERY else 0
+        flags = dns.flags.AA if self.opcode == dns.opcode.QUERY and not referral else 0
         renderer = self._start(flags)
         renderer.max_size = self._udp_bytes if self.udp else MAX_MESSAGE_BYTES
         try:

@@ -174,15 +174,15 @@ def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Compositi
 
 def _compose_committed(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
     """Compose without the RecordSets that an unfinished dynamic update may have changed. Their items stay as they are."""
-    holders = [claim.key for claim in inputs.record_sets if UNDO_ANNOTATION in claim.meta.annotations]
+    dynamic = [claim for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels]
+    holders = [claim.key for claim in dynamic if UNDO_ANNOTATION in claim.meta.annotations]
     namespaces = {key.namespace for key in holders} - inputs.terminating_namespaces
     if not namespaces or inputs.zone is None or inputs.zone.deleting:
         return _compose_records(inputs, cache)
     paused = {
         claim.key
-        for claim in inputs.record_sets
+        for claim in dynamic
         if claim.meta.namespace in namespaces
-        and DYNAMIC_LABEL in claim.meta.labels
         and evaluate_record_set_grant(claim, inputs.zone, inputs.labels_of(claim.meta.namespace)).accepted
     }
     committed = tuple(claim for claim in inputs.record_sets if claim.key not in paused)

@@ -19,10 +19,12 @@ from controllers.api.group import (
     PROVIDER_FINALIZERS,
     RECONCILE_REQUEST,
     RECORD_SETS,
+    WRITE_IN_PROGRESS,
     ZONE_UNITS,
     ZONES,
 )
 from controllers.api.patch import PatchOperation, diff, resource_version_precondition
+from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
@@ -83,11 +85,15 @@ class ZoneUnitWriter:
         """
         if composition.zone_needs_finalizer and inputs.zone is not None and _needs_finalizer(inputs.zone.meta):
             await self._add_finalizer(ZONES, inputs.zone.meta)
-        return await _run_finalizer_patches(
+        failures = await _run_finalizer_patches(
             (claim.key, self._add_finalizer(RECORD_SETS, claim.meta))
             for claim in inputs.record_sets
             if _needs_finalizer(claim.meta) and claim.key in composition.needs_finalizer
         )
+        # The RecordSets of a dynamic update are published together, so one conflict postpones them all.
+        dynamic = _find_dynamic_changes(inputs, composition) if failures else {}
+        postponed = {key.namespace for key in dynamic if failures.get(key) == ""}
+        return {key: "" for key in dynamic if key.namespace in postponed} | failures
 
     async def remove_finalizers(self, inputs: ZoneInputs, composition: Composition) -> Mapping[ObjectKey, str]:
         """Remove the finalizer from terminating claims that are cleaned up. Return failures like `add_finalizers`.
@@ -116,19 +122,28 @@ class ZoneUnitWriter:
         """Create and update parts, then prune unneeded ones. Return the rejected writes by part number."""
         existing = {unit.spec.part: unit for unit in inputs.units}
         write_failures: dict[int, WriteFailure] = {}
+        marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}
+        needs_mark = len(set(_find_dynamic_changes(inputs, composition).values())) > 1
         for part, spec in (composition.parts or {}).items():
             unit = existing.get(part)
             try:
                 if unit is None:
                     await self._create(inputs, part, spec)
                 elif unit.spec != spec or _needs_finalizer(unit.meta):
-                    await self._patch(inputs.key, unit, spec)
+                    await self._patch(inputs.key, unit, spec, mark=needs_mark)
+                    if needs_mark:
+                        marked.add(unit.key)
+                        needs_mark = False
             except (TooLarge, Invalid) as error:
                 errors = errors_by_claim(error, spec)
                 stored = await self._write_fallback(inputs, unit, spec, errors)
                 write_failures[part] = WriteFailure(part, error, stored, errors)
         for unit in inputs.units:
             await self._prune_part(inputs.key, unit, composition)
+        for namespace, name in marked:
+            with suppress(NotFound):
+                patch = {"metadata": {"annotations": {WRITE_IN_PROGRESS: None}}}
+                await self._client.patch_merge(ZONE_UNITS, patch, name=name, namespace=namespace)
         await self._forward_reconcile_request(inputs)
         return write_failures
 
@@ -180,12 +195,15 @@ class ZoneUnitWriter:
         await self._client.create(ZONE_UNITS, manifest)
         self._expectations.expect_write(inputs.key, ObjectKey(inputs.key.namespace, name), "")
 
-    async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec) -> None:
+    async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool = False) -> None:
         operations = [resource_version_precondition(unit.meta.resource_version)]
         if _needs_finalizer(unit.meta):
             operations.append(
                 {"op": "add", "path": "/metadata/finalizers", "value": [*unit.meta.finalizers, CORE_FINALIZER]}
             )
+        if mark:
+            annotations = {**unit.meta.annotations, WRITE_IN_PROGRESS: "true"}
+            operations.append({"op": "add", "path": "/metadata/annotations", "value": annotations})
         operations += diff(unit.spec, spec, "/spec")
         try:
             await self._client.patch_json(ZONE_UNITS, operations, name=unit.meta.name, namespace=unit.meta.namespace)
@@ -285,6 +303,19 @@ async def _run_finalizer_patches(writes: Iterable[tuple[ObjectKey, Awaitable[Non
 
     await run_concurrently(attempt(key, write) for key, write in writes)
     return failed
+
+
+def _find_dynamic_changes(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, int]:
+    """Return the part of each item that a dynamic update changes. Revoked grants do not count."""
+    dynamic = {claim.key for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels}
+    stored = {unit.spec.part: unit.spec for unit in inputs.units}
+    return {
+        item.key: part
+        for part, spec in (composition.parts or {}).items()
+        if dynamic and spec is not stored.get(part)
+        for item in spec.record_sets
+        if item.key in dynamic and item.allowed is not False and item != composition.current.items.get(item.key)
+    }
 
 
 def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:

@@ -8,6 +8,7 @@ from enum import Enum, auto
 from typing import Final, Generic, TypeVar
 
 from controllers.api.condition import Reason, condition_false, condition_unknown
+from controllers.api.group import WRITE_IN_PROGRESS
 from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
@@ -97,6 +98,8 @@ def determine_phase(view: ZoneUnitView, binding: ProviderBinding) -> ZoneUnitPha
     if main.deleting:
         return ZoneUnitPhase.FINALIZE
     if set(main.spec.parts) - {part.spec.part for part in view.parts} or view.stored_class is CONVERSION_PENDING:
+        return ZoneUnitPhase.WAIT
+    if any(WRITE_IN_PROGRESS in part.meta.annotations for part in view.parts):
         return ZoneUnitPhase.WAIT
     return ZoneUnitPhase.SYNC
 

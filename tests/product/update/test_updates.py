@@ -39,6 +39,10 @@ async def test_every_update_form_is_served_on_noerror(harness: Harness) -> None:
     assert {change.author for each in history.revisions for change in each.changes} == {"update-key/key"}
     assert await updater.send("delete www CNAME") == "NOERROR"
     assert harness.rcode("www", "A") == "NXDOMAIN"
+    assert not (await updater.exchange(updater.signed_query("sub", "NS"))).authority
+    assert await updater.send("add sub 60 NS ns.test.") == "NOERROR"
+    referral, expected = await updater.exchange(updater.signed_query("sub", "NS")), harness.query("sub", "NS")
+    assert (referral.answer, referral.authority) == ([], expected.authority)
     soa = await updater.exchange(updater.signed_query("@", "SOA"))
     assert soa.answer == harness.query("@", "SOA").answer
 

@@ -11,6 +11,7 @@ import pytest
 from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST
 from controllers.api.record_set import RecordSet
+from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, apply_write_failures, compose
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
@@ -210,3 +211,16 @@ async def test_finalizer_removal_is_retried_after_a_conflict() -> None:
     assert await writer.remove_finalizers(inputs(terminating("7")), EMPTY_COMPOSITION) == {terminating("7").key: ""}
     assert await writer.remove_finalizers(inputs(terminating("7")), EMPTY_COMPOSITION) == {}
     assert len(client.requested) == 2
+
+
+async def test_finalizer_conflict_postpones_a_whole_dynamic_update() -> None:
+    *dynamic, static = (record_set(name, name) for name in ("a", "b", "static"))
+    dynamic = [replace(each, meta=replace(each.meta, labels={DYNAMIC_LABEL: "true"})) for each in dynamic]
+    static = replace(static, meta=replace(static.meta, annotations={UNDO_ANNOTATION: "[]"}))  # It pauses nothing.
+    given, client = inputs(*dynamic, static), Recorder()
+    composed = replace(compose(given), zone_needs_finalizer=False)
+    client.failure = Conflict("stale")
+    failures = await ZoneUnitWriter(client, Expectations()).add_finalizers(given, composed)
+    parts = apply_finalizer_failures(composed, failures).parts
+    assert parts is not None
+    assert [item.key for item in parts[0].record_sets] == [static.key]
