@@ -28,6 +28,9 @@ settings.register_profile(
 )
 settings.load_profile("dns-api")
 
+# Neither the tests nor the processes that they start may query the host's resolvers.
+os.environ["DNS_API_RESOLV_CONF"] = os.devnull
+
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers() -> int:

@@ -8,6 +8,7 @@ resolved or queried stays in the result as unknown. Responses are untrusted, so 
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -308,7 +309,7 @@ MAX_PARENT_ADDRESSES: Final = 2
 def system_resolvers() -> tuple[Address, ...]:
     """Return the host's configured resolvers, if any."""
     try:
-        found = dns.resolver.Resolver()
+        found = dns.resolver.Resolver(os.environ.get("DNS_API_RESOLV_CONF") or "/etc/resolv.conf")
     except (dns.exception.DNSException, OSError):
         return ()
     return tuple(Address(str(each), found.port) for each in found.nameservers if isinstance(each, str))

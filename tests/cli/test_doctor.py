@@ -36,7 +36,10 @@ def test_healthy_installation_passes(cluster_cli: Cli, served_zone: str) -> None
     assert results(report, "rights") == {"current user": ("ok", "has all permissions that the manager requires")}
     assert [result for result, _ in results(report, "manager").values()] == ["ok"]
     assert [result for result, _ in results(report, "servers").values()] == ["ok"]
-    assert results(report, "delegation")[served_zone][0] in {"warning", "skipped"}
+    assert results(report, "delegation")[served_zone] == (
+        "skipped",
+        "no resolver is configured for looking up the delegation",
+    )
 
 
 def test_unready_zone_is_reported_with_reason_and_fix(cli: Cli, cluster_cli: Cli, namespace: str, domain: str) -> None:
