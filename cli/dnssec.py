@@ -32,8 +32,11 @@ from controllers.providers.hosted.dnssec.keys import (
     ABANDON_ANNOTATION,
     CURVES,
     EDDSA_ALGORITHMS,
+    NO_DS_ANNOTATION,
+    RESTORE_HINT,
     RETIRE_ANNOTATION,
     RSA_ALGORITHMS,
+    STANDBY_ENTRY,
     Key,
     KeyRing,
     KeyState,
@@ -41,6 +44,7 @@ from controllers.providers.hosted.dnssec.keys import (
     bind_to_pem,
     build_secret,
     load_private_key,
+    merge_keys,
     secret_name,
 )
 from kube.client import Client
@@ -58,6 +62,7 @@ def register(app: typer.Typer) -> None:
     commands.command("rollover")(rollover_command)
     commands.command("import")(import_command)
     commands.command("reset")(reset_command)
+    commands.command("confirm-no-ds")(confirm_command)
     app.add_typer(commands)
 
 
@@ -143,13 +148,38 @@ def reset_command(
 
     async def reset(client: Client) -> int:
         status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
-        if status["phase"] != "Error" or not status["keys"] or "/" not in status["secret"]:
+        if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             raise CommandError(f"Zone {zone} has not lost its keys; to replace them, use `dns-api dnssec rollover`")
         await _mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
         typer.echo("requested new keys; remove the zone's DS records from the parent to continue")
         return 0
 
     run_with_client(connection, reset)
+
+
+def confirm_command(
+    zone: Annotated[str, ZONE_ARGUMENT],
+    namespace: NamespaceOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+) -> None:
+    """Let `disable` or `reset` finish when the parent cannot be queried.
+
+    Run this only if no DS record, cached or published, and no resolver's trust anchor refers to the zone's keys.
+    """
+    connection = connect(kubeconfig, context)
+
+    async def confirm(client: Client) -> int:
+        status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
+        if status["phase"] != "Disabling" and "confirm-no-ds" not in status["nextAction"]:
+            raise CommandError(f"Zone {zone} is in phase {status['phase']}; run `dns-api dnssec disable {zone}` first")
+        await _mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
+        typer.echo(
+            "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
+        )
+        return 0
+
+    run_with_client(connection, confirm)
 
 
 async def _get_signed(client: Client, name: str, namespace: str) -> dict[str, Any]:
@@ -206,13 +236,18 @@ def import_command(
             typer.echo("warning: no ZSK was given, so the KSK is imported as a combined signing key", err=True)
             ring = KeyRing((*keys, *(replace(key, role=Role.ZSK, state=KeyState.ACTIVE) for key in ksks)))
         secret = ObjectKey(key_namespace, secret_name(zone_namespace, domains[0]))
+        manifest = build_secret(secret, ring, entries)
         try:
-            await client.create(SECRETS, build_secret(secret, ring, entries))
+            await client.create(SECRETS, manifest)
         except AlreadyExists:
-            raise CommandError(
-                f"{domains[0]} already has keys in Secret {secret}; if no DS record refers to them, "
-                "delete the Zone and the Secret, and import again"
-            ) from None
+            live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
+            if STANDBY_ENTRY not in (data := merge_keys(live.get("data", {}), manifest["data"])):
+                raise CommandError(
+                    f"{domains[0]} already has keys in Secret {secret}; if no DS record refers to them, "
+                    "delete the Zone and the Secret, and import again"
+                ) from None
+            await client.update(SECRETS, live | {"data": data})
+            typer.echo("warning: the zone keeps its current keys unless the parent refers only to these", err=True)
         typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domains[0]} in namespace {zone_namespace}")
         return 0
 

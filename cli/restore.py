@@ -41,6 +41,7 @@ from controllers.api.group import (
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
 from controllers.api.update_key import UPDATE_KEYS
+from controllers.providers.hosted.dnssec.keys import merge_keys
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef
@@ -256,9 +257,8 @@ async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str
         elif written := ref in REPLACED:
             reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
             obj = await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]})
-        elif ref == SECRETS and _is_dnssec(saved):  # Repair damaged private keys, but keep the newer state.
-            pems = {entry: text for entry, text in saved.get("data", {}).items() if entry.endswith(".pem")}
-            obj = await client.update(ref, obj | {"data": saved.get("data", {}) | obj.get("data", {}) | pems})
+        elif ref == SECRETS and _is_dnssec(saved):
+            obj = await client.update(ref, obj | {"data": merge_keys(obj.get("data", {}), saved.get("data", {}))})
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
     if written and ref == ZONE_UNITS:
         await client.update(ref, obj | {"status": saved["status"]}, subresource="status")

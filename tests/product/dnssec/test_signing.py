@@ -8,7 +8,9 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from cli.dnssec import read_bind_key
 from controllers.api.group import RECORD_SETS, SECRETS, ZONES
+from controllers.providers.hosted.dnssec.keys import ds_record
 from tests.product.claim import NAME_SERVERS, ZONE, claim, zone, zone_class
 from tests.product.conftest import new_harness
 from tests.product.dnssec.signed import signed_class, until_phase, until_status, validate
@@ -17,6 +19,14 @@ from tests.product.product import Product
 from tests.product.test_restore import run_cli
 
 WWW = claim("*.www", "A", "192.0.2.1", ttl=1)
+
+
+def write_key(directory: Path, domain: str) -> bytes:
+    private = Ed25519PrivateKey.generate()
+    public = private.public_key().public_bytes_raw()
+    (directory / "K.key").write_text(f"; comment\n{domain}. IN DNSKEY 257 3 15 {b64encode(public).decode()}\n")
+    (directory / "K.private").write_text(f"PrivateKey: {b64encode(private.private_bytes_raw()).decode()}\n")
+    return public
 
 
 async def test_ds_follows_grants_rollover_and_disabling(product: Product, harness: Harness) -> None:
@@ -49,11 +59,48 @@ async def test_ds_follows_grants_rollover_and_disabling(product: Product, harnes
     assert not child.answer("@", "RRSIG")
 
 
+async def test_disabling_without_a_parent_needs_confirmation(product: Product, harness: Harness) -> None:
+    offline = ["127.0.0.1:9"]
+    confirm = ("dnssec", "confirm-no-ds", f"{harness.namespace}/{ZONE}")
+    for manifest in (signed_class(harness, parentServers=offline), zone(harness.domain)):
+        await harness.apply(manifest)
+    await until_phase(harness, "WaitingForDS")
+    assert (await run_cli(product, *confirm)).code == 1
+    await harness.apply(signed_class(harness, enabled=False, parentServers=offline))
+    await until_status(harness, lambda status: " ".join(confirm) in status["nextAction"])
+    assert (await run_cli(product, *confirm)).code == 0
+    await until_phase(harness, None)
+
+
+async def test_parent_ds_selects_keys_that_were_imported_late(
+    product: Product, harness: Harness, tmp_path: Path
+) -> None:
+    child = replace(await new_harness(product, harness.client), domain=f"child.{harness.domain}")
+    write_key(tmp_path, child.domain)
+    ds = ds_record(child.domain, read_bind_key(str(tmp_path / "K"))[1])
+    await harness.set_up(claim("child", "NS", *NAME_SERVERS, ttl=1))
+    assert (await run_cli(product, "record", "add", child.domain, "DS", ds, "-n", harness.namespace)).code == 0
+    for manifest in (signed_class(child), zone(child.domain)):
+        await child.apply(manifest)
+    await until_status(child, lambda status: "match no key" in status.get("nextAction", ""))
+    assert (await run_cli(product, "dnssec", "reset", ZONE, "-n", child.namespace)).code == 1
+    assert (await run_cli(product, "dnssec", "import", tmp_path / "K.key", "-n", child.namespace)).code == 0
+    assert (await until_phase(child, "Secure"))["ds"] == [ds]
+    validate(child)
+
+
+async def test_undelegated_child_is_reported_after_the_ds_is_offered(harness: Harness) -> None:
+    for manifest in (signed_class(harness), zone(harness.domain)):
+        await harness.apply(manifest)
+    await until_phase(harness, "WaitingForDS")
+    await harness.apply(zone(f"child.{harness.domain}") | {"metadata": {"name": "child"}})
+    assert "Add an NS RecordSet" in (await until_phase(harness, "Error"))["nextAction"]
+    await harness.apply(claim("child", "NS", *NAME_SERVERS, ttl=1).manifest())
+    await until_phase(harness, "WaitingForDS")
+
+
 async def test_imported_key_is_never_replaced_or_shared(product: Product, harness: Harness, tmp_path: Path) -> None:
-    private, client = Ed25519PrivateKey.generate(), harness.client
-    public = private.public_key().public_bytes_raw()
-    (tmp_path / "K.key").write_text(f"; comment\n{harness.domain}. IN DNSKEY 257 3 15 {b64encode(public).decode()}\n")
-    (tmp_path / "K.private").write_text(f"PrivateKey: {b64encode(private.private_bytes_raw()).decode()}\n")
+    public, client = write_key(tmp_path, harness.domain), harness.client
     assert (await run_cli(product, "dnssec", "import", tmp_path / "K.key", "-n", harness.namespace)).code == 0
     for manifest in (signed_class(harness, nsec3=True), zone(harness.domain)):
         await harness.apply(manifest)

@@ -27,7 +27,12 @@ RETIRE_ANNOTATION: Final = f"{GROUP}/retire-keys"
 """On a key Secret: the space-separated IDs of the keys to roll over."""
 ABANDON_ANNOTATION: Final = f"{GROUP}/abandon-keys"
 """On a key Secret: the IDs of lost keys. The zone becomes unsigned, as if disabled, and then gets new keys."""
+NO_DS_ANNOTATION: Final = f"{GROUP}/keys-without-ds"
+"""On a key Secret: the IDs of keys that the operator confirms to have no DS record. It lasts while signing is disabled."""
 STATE_ENTRY: Final = "state.json"
+STANDBY_ENTRY: Final = "standby.json"
+"""A restored or imported state. It replaces the current one if the parent's DS records refer only to its keys."""
+RESTORE_HINT: Final = "Restore it from a backup, or run `dns-api dnssec reset`."
 RSA_ALGORITHMS: Final = (8, 10)
 CURVES: Final = {13: ec.SECP256R1(), 14: ec.SECP384R1()}
 EDDSA_ALGORITHMS: Final = (15, 16)
@@ -127,6 +132,11 @@ class KeyRing:
         """The keys that the parent should have DS records for."""
         return self.select(Role.KSK, KeyState.READY, KeyState.ACTIVE) if self.policy.enabled else []
 
+    @property
+    def accepts_standby(self) -> bool:
+        """Whether the keys are in use, but the parent is not known to refer to them."""
+        return bool(self.keys and self.revision) and not self.select(Role.KSK, KeyState.ACTIVE, KeyState.RETIRED)
+
     def encode(self) -> str:
         return _RING.dump_json(self).decode()
 
@@ -139,7 +149,8 @@ def parse_ring(text: str | bytes) -> KeyRing | None:
     """Parse a stored state, or return None if it is invalid."""
     with suppress(ValueError, dns.exception.DNSException):
         ring = _RING.validate_json(text)
-        if all(key.algorithm for key in ring.keys):
+        groups = ring.keys, ring.select(Role.KSK), ring.select(Role.ZSK, KeyState.ACTIVE)
+        if len({frozenset(key.algorithm for key in keys) for keys in groups}) == 1:  # RFC 4035 section 2.2
             return ring
     return None
 
@@ -203,17 +214,33 @@ class KeySecret:
         )
 
 
+def merge_keys(live: Mapping[str, str], saved: Mapping[str, str]) -> dict[str, str]:
+    """Add the data of a saved Secret to a live one. Private keys are repaired, but a valid state is never rolled back."""
+    data = {**live, **{entry: text for entry, text in saved.items() if entry.endswith(".pem")}}
+    ring = parse_ring(b64decode(live.get(STATE_ENTRY) or ""))
+    if STATE_ENTRY in saved and (ring is None or ring.accepts_standby):
+        data[STANDBY_ENTRY if ring else STATE_ENTRY] = saved[STATE_ENTRY]
+    return data
+
+
 def build_secret(
     key: ObjectKey, ring: KeyRing, pems: Mapping[str, bytes], old: ObjectMeta | None = None
 ) -> dict[str, Any]:
-    """Build a Secret that replaces `old`. Private keys that have left the ring are dropped."""
-    data = {each.entry: pems[each.entry] for each in ring.keys if each.entry in pems}
+    """Build a Secret that replaces `old`. Private keys and requests for keys that have left the ring are dropped."""
+    standby = parse_ring(pems.get(STANDBY_ENTRY, b"")) if ring.accepts_standby else None
+    kept = [STANDBY_ENTRY, *(each.entry for each in standby.keys)] if standby else []
+    data = {entry: pems[entry] for entry in (*kept, *(each.entry for each in ring.keys)) if entry in pems}
     data[STATE_ENTRY] = ring.encode().encode()
     metadata: dict[str, Any] = {**key._asdict(), "labels": {**(old.labels if old else {}), DNSSEC_LABEL: "keys"}}
     if old is not None:
+        annotations = dict(old.annotations)
+        for name in (RETIRE_ANNOTATION, ABANDON_ANNOTATION, NO_DS_ANNOTATION):
+            ids = {each.id for each in ring.keys}.intersection(annotations.pop(name, "").split())
+            if ids and not (name == NO_DS_ANNOTATION and ring.policy.enabled):
+                annotations[name] = " ".join(sorted(ids))
         metadata |= {
             "resourceVersion": old.resource_version,
-            "annotations": dict(old.annotations),
+            "annotations": annotations,
             "finalizers": old.finalizers,
         }
     encoded = {name: b64encode(value).decode() for name, value in data.items()}

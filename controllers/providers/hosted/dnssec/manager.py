@@ -20,7 +20,10 @@ from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.keys import (
     ABANDON_ANNOTATION,
+    NO_DS_ANNOTATION,
+    RESTORE_HINT,
     RETIRE_ANNOTATION,
+    STANDBY_ENTRY,
     STATE_ENTRY,
     KeyRing,
     KeySecret,
@@ -62,7 +65,6 @@ PROPAGATION_DELAY_S: Final = 300
 RETRY_S: Final = 30.0
 MAX_NSEC3_DOMAIN_CHARS: Final = 220
 RESERVED: Final = "type: the apex DNSKEY, CDS and CDNSKEY records of a signed zone are generated; delete this RecordSet"
-RESTORE_HINT: Final = "Restore it from a backup, or run `dns-api dnssec reset`."
 
 
 def _reserved_name(item: DesiredRecordSet) -> str | None:
@@ -102,6 +104,9 @@ class ZoneKeys:
 
     def requested(self, annotation: str) -> list[str]:
         return self.secret.meta.annotations.get(annotation, "").split() if self.secret else []
+
+    def stored(self, entry: str) -> KeyRing | None:
+        return parse_ring(self.secret.data.get(entry, b"")) if self.secret else None
 
     def reject_reserved(self, parts: tuple[DesiredRecordSets, ...]) -> tuple[DesiredRecordSets, ...]:
         """Mark the RecordSets that collide with generated records as invalid."""
@@ -200,6 +205,8 @@ class KeyManager:
         if not zone.ring.keys and not problem:
             return {}
         note = zone.check.note if zone.check else ""
+        if not (zone.ring.policy.enabled or zone.requested(NO_DS_ANNOTATION) or (zone.check and zone.check.found)):
+            note += f" If the domain is private and has no DS record, run `dns-api dnssec confirm-no-ds {main.key}`."
         if problem and zone.ring.keys and not zone.ring.policy.enabled:
             problem += f" The zone becomes unsigned after its DS records are removed from the parent. {note}"
         status = build_status(zone.domain, zone.ring, str(zone.secret_key), expiration_s, note, problem).dump()
@@ -259,7 +266,7 @@ class KeyManager:
         pems: Mapping[str, bytes] = {}
         if policy.enabled:
             ring, pems = add_keys(ring, zone.requested(RETIRE_ANNOTATION), now_s)
-        if ring != zone.ring or (zone.secret and parse_ring(zone.secret.data.get(STATE_ENTRY, b"")) is None):
+        if ring != zone.ring or (zone.secret and zone.stored(STATE_ENTRY) != ring):
             await self._save(zone, replace(ring, revision=max(ring.revision + 1, now_s)), pems)
 
     def _advance(
@@ -286,22 +293,22 @@ class KeyManager:
             view.endpoints,
             policy.parent_check_interval,
             waiting=not policy.enabled or any(key.state is not KeyState.ACTIVE for key in ring.select(Role.KSK)),
+            confirmed_absent=not policy.enabled and bool(zone.requested(NO_DS_ANNOTATION)),
         )
         zone.check = self.parents.request(view.key, request)
         parent, delay_s = zone.check.found, policy.propagation_delay
         if parent and any(parent.answers) and not any(parent.matches(*ring.select(Role.KSK))):
-            zone.problem = (
-                "The parent's DS records match no key, so validation fails. Replace them, or restore their key."
-            )
+            if (standby := zone.stored(STANDBY_ENTRY)) and all(parent.matches(*standby.select(Role.KSK))):
+                return replace(ring, keys=tuple(replace(key, due_s=None) for key in standby.keys))
+            zone.problem = "The parent's DS records match no key, so validation fails. Replace them, or restore or import their keys."
         if delay_s is None:
             delay_s = PROPAGATION_DELAY_S + (header.soa.refresh if header.transfer.allow else 0)
         advanced = advance(ring, parent, now_s, delay_s)
-        is_first_ds = not ring.offered and advanced.select(Role.KSK, KeyState.READY) and policy.enabled
-        if history and is_first_ds and (child := self._undelegated_child(zone, history)):
-            zone.problem = (
-                f"A DS record would make the hosted zone {child} fail validation. Add an NS RecordSet for it."
+        if history and advanced.offered and (child := self._undelegated_child(zone, history)):
+            zone.problem = zone.problem or (
+                f"With a DS record for this zone, the hosted zone {child} fails validation. Add an NS RecordSet for it."
             )
-            return ring
+            return advanced if ring.offered else ring
         return advanced
 
     def _undelegated_child(self, zone: ZoneKeys, history: SnapshotHistory) -> str | None:

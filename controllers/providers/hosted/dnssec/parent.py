@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -53,6 +53,8 @@ class ParentRequest:
     endpoints: tuple[Server, ...]
     interval_s: int
     waiting: bool
+    confirmed_absent: bool
+    """The operator's confirmation stands in for servers that do not answer, but never overrides a DS record."""
 
 
 @dataclass(slots=True)
@@ -116,8 +118,8 @@ class ParentMonitor:
             and parent.spec.zone.ref not in (unit.spec.zone.parent_refs or ())
         ):
             parent = None
-        is_hosted = parent is not None and parent.spec.provider == unit.spec.provider
-        found = await self._observe(domain, request, request.endpoints if is_hosted else ())
+        hosted = parent.status.zone if parent and parent.spec.provider == unit.spec.provider else None
+        found = await self.observe(domain, request, (hosted.name_servers or ()) if hosted else ())
         if isinstance(found, str):
             check.found, check.note = None, f"{note} {found} Check resolvers or dnssec.parentServers in the ZoneClass."
         else:
@@ -169,20 +171,32 @@ class ParentMonitor:
             return f"RecordSet {key} is not published in Zone {parent.key}: {failure.message[:512]}"
         return f"RecordSet {key} does this automatically."
 
-    async def _observe(self, domain: str, request: ParentRequest, own: tuple[Server, ...]) -> ParentDS | str:
-        """Query the parent's servers, or return why that failed. If the parent is on our `own`, others are optional."""
+    async def observe(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> ParentDS | str:
+        """Query the parent's servers, or return why that failed.
+
+        `own_names` are the name servers of a hosted parent, for which our endpoints can answer. All others must answer
+        themselves, because the hosted parent may be only an internal copy of a public zone.
+        """
+        own = request.endpoints if own_names else ()
         client, started_s = BoundedDnsClient(self._dns, budget_s=BUDGET_S), self._context.wall_clock().timestamp()
         required = servers = tuple(Server(str(each), (each,)) for each in request.servers)
         if not servers:
             resolver = DelegationResolver(client, request.resolvers or system_resolvers(), TIMEOUT_S)
             zone, public = await resolver.discover_parent(domain)
-            is_private = own and not self._context.informers.zone_units.by_index(DOMAIN_INDEX, zone)
-            required, servers = own or public, own if is_private else own + public
+            if own and not self._context.informers.zone_units.by_index(DOMAIN_INDEX, zone):  # A private parent.
+                public = ()
+            required, servers = (
+                (*own, *(each for each in public if not own or each.name not in own_names)),
+                own + public,
+            )
+            client = BoundedDnsClient(self._dns, budget_s=BUDGET_S)  # Silent resolvers may have used up the budget.
         addresses = list({address for server in servers for address in server.addresses})
         replies = await asyncio.gather(
             *(client.query(each, Question(domain, rdtype.DS), TIMEOUT_S) for each in addresses)
         )
         answers = {each: ds for each, reply in zip(addresses, replies, strict=True) if (ds := parse_ds(reply, domain))}
+        if request.confirmed_absent and not any(records for records, _ in answers.values()):
+            return ParentDS(domain, frozenset({frozenset()}), 0, started_s)
         if silent := [server.name for server in required if answers.keys().isdisjoint(server.addresses)]:
             return f"The parent's name server {silent[0]} gave no authoritative answer."
         if not answers:

@@ -8,11 +8,26 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.dnssec.keys import CacheBound, KeyRing, Role, ds_record, load_private_key, parse_ring
+from controllers.providers.hosted.dnssec.keys import (
+    ABANDON_ANNOTATION,
+    NO_DS_ANNOTATION,
+    RETIRE_ANNOTATION,
+    STANDBY_ENTRY,
+    STATE_ENTRY,
+    CacheBound,
+    KeyRing,
+    Role,
+    build_secret,
+    ds_record,
+    load_private_key,
+    merge_keys,
+    parse_ring,
+)
 from controllers.providers.hosted.dnssec.rollover import ParentDS, add_keys, advance
 from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy, Parameters, build_header
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry, changed_keys
+from kube.objects import ObjectKey, ObjectMeta
 from zonemodel import rdtype
 from zonemodel.hosted_zone import HostedRecordSet
 from zonemodel.name import Fqdn
@@ -103,6 +118,27 @@ class Timeline:
             assert stored is not None
             self.ring = stored
         return ", ".join(f"{key.role} {key.state}" for key in self.ring.keys)
+
+
+def test_state_that_cannot_sign_the_zone_is_invalid() -> None:
+    ring = Timeline().ring
+    assert [parse_ring(replace(ring, keys=(key,)).encode()) for key in ring.keys] == [None, None]
+
+
+def test_obsolete_requests_are_dropped() -> None:
+    ring = Timeline().ring
+    ksk = ring.keys[0].id
+    requests = {ABANDON_ANNOTATION: "KSK-gone", NO_DS_ANNOTATION: ksk, RETIRE_ANNOTATION: f"{ksk} ZSK-gone"}
+    old = ObjectMeta.parse({"metadata": {"name": "z", "annotations": requests}})
+    assert build_secret(old.key, ring, {}, old)["metadata"]["annotations"] == {RETIRE_ANNOTATION: ksk}
+
+
+def test_restore_repairs_the_state_but_never_displaces_trusted_keys() -> None:
+    rings = Timeline().ring, Timeline().ring, add_keys(KeyRing((), 1), (), NOW)[0]
+    saved, trusted, fresh = (build_secret(ObjectKey("keys", "z"), ring, {})["data"] for ring in rings)
+    assert merge_keys({STATE_ENTRY: "AAAA"}, saved) == saved
+    assert merge_keys(trusted, saved) == trusted
+    assert merge_keys(fresh, saved) == fresh | {STANDBY_ENTRY: saved[STATE_ENTRY]}
 
 
 def test_scheduled_zsk_rollover_waits_for_a_ttl_that_was_lowered() -> None:
