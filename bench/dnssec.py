@@ -75,7 +75,8 @@ def _sign_with_knot() -> float:
         config = f"database:\n  storage: {name}\nzone:\n- domain: {DOMAIN}\n  storage: {name}\n  dnssec-signing: on\n"
         Path(name, "knot.conf").write_text(config, encoding="ascii")
         started_s = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-        subprocess.run(["kzonesign", "-c", f"{name}/knot.conf", DOMAIN], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["kzonesign", "--rollover", "-c", f"{name}/knot.conf", DOMAIN], check=True, capture_output=True)
+        assert Path(name, f"{DOMAIN}.zone").read_bytes().count(b"\tRRSIG\t") > 2 * SIGNED_RECORDS
         return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - started_s
 
 

@@ -21,7 +21,7 @@ import dns.zone
 import dns.zonefile
 import pytest
 
-from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
+from controllers.api.group import DNSSEC_NAMESPACE, ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.providers.cloudflare.config import ApiEndpoint, CloudflareConfig
 from controllers.providers.cloudflare.registration import enable_cloudflare
 from controllers.providers.external.config import ExternalConfig
@@ -318,7 +318,9 @@ class HostedDriver(NameServerDriver):
         config = ServerConfig((ANY_PORT,), name=SERVER_NAME, client=self._client)
         self._port = (await stack.enter_async_context(run_server(config))).ports[0]
         await publish_server_endpoint(self._client, "127.0.0.1", self._port)
-        return enable_hosted(HostedConfig(SYSTEM_NAMESPACE, intervals=Intervals(outage_s=1.0)))
+        return enable_hosted(
+            HostedConfig(SYSTEM_NAMESPACE, intervals=Intervals(outage_s=1.0), dnssec_namespace=DNSSEC_NAMESPACE)
+        )
 
     def class_spec(self, policy: str) -> Object:
         return {"parameters": claim.zone_class()["spec"]["parameters"]}

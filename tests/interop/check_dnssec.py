@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -187,7 +188,7 @@ class Network:
 
     async def cli(self, *args: str | Path) -> None:
         result = await run_cli(self.product, *args)
-        assert result.code == 0, result
+        assert result.code == 0, result.stdout + result.stderr
 
     def verify_transfer(self, server: DnsClient = OURS) -> None:
         transfer(replace(self.harness, server=server)).to_file(path := str(self.folder / "axfr"), relativize=False)
@@ -371,3 +372,48 @@ class TestInNamespace:
         await until_phase(harness, "Error", "child")
         await network.cli("dnssec", "reset", CHILD)
         await network.until_secure(statuses[1:], "KSK")
+
+    async def test_other_features_and_restore_into_an_empty_installation(self, network: Network) -> None:
+        harness, product, backup = network.harness, network.product, network.folder / "backup"
+        await network.configure()
+        for each in (zone(CHILD, "child"), zone(DOMAIN)):
+            await harness.apply(each)
+        held = await until_phase(harness, "Error")
+        assert (held["ds"], CHILD in held["nextAction"]) == ([], True)
+        assert "does not delegate it" in (await run_cli(product, "doctor")).stdout
+        await harness.publish(claim("child", "NS", f"ns0.{DOMAIN}", f"ns1.{DOMAIN}", ttl=TTL_S))
+        before = await network.settle(lambda status: status["phase"] == "Secure")
+        spec = {
+            "zoneRef": {"name": ZONE},
+            "provider": PROVIDER,
+            "name": "@",
+            "type": "CDS",
+            "ttl": 1,
+            "rdata": ["0 0 0 00"],
+        }
+        await harness.apply(manifest("RecordSet", "cds", spec))
+        await harness.until_condition(RECORD_SETS, "cds", "Programmed", "False", "ProviderInvalidRequest")
+        await harness.delete(RECORD_SETS, "cds")
+        await harness.until_deleted(RECORD_SETS, "cds")
+        (key := network.folder / "tsig").write_text(
+            (await run_cli(product, "key", "create", "k", "--zone", ZONE)).stdout
+        )
+        (script := network.folder / "update").write_text(
+            f"server {OURS.host}\nzone {DOMAIN}\nadd new.{DOMAIN} 1 TXT x\nsend\n"
+        )
+        for command in (("zone", "export", "--zone", ZONE), ("verify", ZONE)):
+            await network.cli(*command)
+        run("nsupdate", "-k", key, script)
+        poll_until(lambda: bool(answers(OURS, f"new.{DOMAIN}", "RRSIG")), "the dynamic update", 60)
+        await network.cli("backup", backup)
+        product.stop()
+        shutil.rmtree(product.data_dir)
+        product.start()
+        await network.cli("restore", backup)
+        network.verify_transfer()
+        async with connect(product.kubeconfig) as client:
+            network.harness = replace(harness, client=client)
+            await network.harness.publish(claim("later", "A", "192.0.2.1"))
+            after = await network.settle(lambda status: status.get("phase") == "Secure")
+        assert [each["keys"] for each in after] == [each["keys"] for each in before]
+        network.verify_transfer()

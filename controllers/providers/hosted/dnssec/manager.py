@@ -248,7 +248,7 @@ class KeyManager:
             zone.problem = "The domain is too long for NSEC3, so it uses NSEC. Unset dnssec.nsec3 in the ZoneClass."
         if not policy.enabled or any(key.id in zone.requested(ABANDON_ANNOTATION) for key in ring.keys):
             # Removing the whole `dnssec` block must not change how the zone is signed or where its parent is.
-            policy = (policy if policy.model_fields_set - {"enabled"} else ring.policy).model_copy(
+            policy = (policy if policy.model_dump(exclude_defaults=True) else ring.policy).model_copy(
                 update={"enabled": False}
             )
         elif zone.missing:

@@ -18,7 +18,7 @@ from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.shared.reporter import Debouncer
 from controllers.providers.shared.view import ItemCache
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import HostedRecordSet
+from zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet
 from zonemodel.model import encode_canonical
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, to_wire, validate_name_length
 from zonemodel.records import RecordType, body_field, encode_bodies
@@ -286,6 +286,8 @@ def build_layout(
     if previous is not None and 0 < page_count == previous.page_count:
         pages = _update_pages(zone, previous.pages, page_count, changed_keys(previous.entries, entries), entries)
     size_bytes = sum(page.size_bytes for page in pages) or sum(len(entry.json) for entry in entries.values())
+    if RecordKey(APEX, SIGNER_TYPES["RRSIG"]) in entries:
+        size_bytes //= 2  # Signatures are long but cheap to process, so a shorter page list makes edits faster.
     count = page_count_for(size_bytes, page_count)
     if count != page_count or not pages:
         pages = _update_pages(zone, (), count, entries, entries)
