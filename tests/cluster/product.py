@@ -112,6 +112,7 @@ class ClusterProduct(Product):
         args = [each for each in self._options if each not in ONLY_UP]
         self._manager_args = [*installation.manager_args(MANAGER, webhook_port), *args]
         servers = installation.server_args(SERVER_NAME, self.dns.port, http_port, self.data_dir / "snapshots")
+        servers.append(f"--listen={host_address()}:{self.dns.port}")  # The address in the EndpointSlice.
         self._environment = {"POD_NAME": MANAGER, "POD_NAMESPACE": NAMESPACE}
         folder = self.log.parent
         gateways = []
