@@ -26,7 +26,11 @@ markdown_extensions:
 
 nav:
 - Overview: README.md
-- Getting started: getting-started.md
+- Tutorials:
+  - getting-started.md
+  - tutorials/home-lab.md
+  - tutorials/ingress.md
+  - tutorials/move-from-bind.md
 - Concepts:
   - concepts/resources.md
   - concepts/multi-tenancy.md

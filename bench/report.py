@@ -26,7 +26,7 @@ class Measurement:
     chart: str = ""
     label: str = ""
     servers: Mapping[str, float] = field(default_factory=dict)
-    """The result of each server, if `value` compares them."""
+    """The result of each server, if `value` compares them. With a `label`, it appears in the README's chart."""
 
     @property
     def passed(self) -> bool:
@@ -80,6 +80,7 @@ def _processor() -> str:
 
 PAGE: Final = Path(__file__).resolve().parents[1] / "docs" / "benchmarks.md"
 SUMMARY: Final = "summary"
+SUMMARY_CHART: Final = "images/benchmark.svg"
 
 _PREAMBLE: Final = """# Benchmarks
 
@@ -94,9 +95,9 @@ In the tables, `k` means thousands, `us` means microseconds, and `A / B` is the 
 """
 
 _WIDTH: Final = 720
-_ROW: Final = 26
-_LABEL: Final = 200
-_BAR: Final = 400
+_ROW: Final = 17
+_LABEL: Final = 300
+_BAR: Final = 350
 
 
 def write(name: str, description: str, measurements: Sequence[Measurement], page: Path = PAGE) -> None:
@@ -109,11 +110,13 @@ def write(name: str, description: str, measurements: Sequence[Measurement], page
     images = []
     for number, chart in enumerate(charts, 1):
         file = plots / f"{name}-{number}.svg"
-        file.write_text(
-            _render_svg(chart, [measurement for measurement in measurements if measurement.chart == chart]),
-            encoding="utf-8",
-        )
+        points = [each for each in measurements if each.chart == chart]
+        svg = _render_svg(f"{chart} ({points[0].unit})", {"": {each.label: each.value for each in points}})
+        file.write_text(svg, encoding="utf-8")
         images.append(f"![{chart}]({plots.name}/{file.name})")
+    if name == SUMMARY:
+        (page.parent / SUMMARY_CHART).write_text(render_summary_chart(measurements), encoding="utf-8")
+        images.append(f"![Query throughput]({SUMMARY_CHART})")
     body = [description, _format_environment()]
     body.insert(0 if name == SUMMARY else len(body), render_table(measurements))
     section = "\n\n".join([f"## {name}", *body, *images])
@@ -143,22 +146,31 @@ def render_table(measurements: Sequence[Measurement]) -> str:
     return "\n".join(rows)
 
 
-def _render_svg(chart: str, measurements: Sequence[Measurement]) -> str:
-    """Render a horizontal bar chart."""
-    maximum = max(measurement.value for measurement in measurements) or 1.0
-    height = _ROW * (len(measurements) + 1) + 14
-    parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {height}" font-family="sans-serif" font-size="13">',
-        f'<rect width="{_WIDTH}" height="{height}" fill="#ffffff"/>',
-        f'<text x="8" y="20" font-weight="bold">{escape(chart)} ({escape(measurements[0].unit)})</text>',
+def render_summary_chart(measurements: Sequence[Measurement]) -> str:
+    """Plot the query rate of each server for the labeled workloads."""
+    groups = {each.label: each.servers for each in measurements if each.label}
+    return _render_svg("Thousands of queries per second on one core (higher is better)", groups)
+
+
+def _render_svg(title: str, groups: Mapping[str, Mapping[str, float]]) -> str:
+    """Render named groups of horizontal bars. The opaque background keeps the text legible on any page."""
+    maximum = max(value for bars in groups.values() for value in bars.values()) or 1.0
+    parts, top = [f'<text x="12" y="22" font-weight="bold">{escape(title)}</text>'], 36
+    for group, bars in groups.items():
+        parts.append(f'<text x="12" y="{top + 11}">{escape(group)}</text>')
+        for label, value in bars.items():
+            width = max(1, round(_BAR * value / maximum))
+            colour = "#2f81f7" if label.startswith("dns-api") else "#8c959f"
+            parts += [
+                f'<text x="{_LABEL - 8}" y="{top + 11}" text-anchor="end">{escape(label)}</text>',
+                f'<rect x="{_LABEL}" y="{top}" width="{width}" height="{_ROW - 4}" fill="{colour}"/>',
+                f'<text x="{_LABEL + width + 6}" y="{top + 11}">{value:,.{2 if value < 10 else 0}f}</text>',
+            ]
+            top += _ROW
+        top += 10
+    header = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {top}" font-family="sans-serif" font-size="13">',
+        "<style>@media (prefers-color-scheme: dark) { #page { fill: #0d1117 } text { fill: #e6edf3 } }</style>",
+        f'<rect id="page" width="{_WIDTH}" height="{top}" rx="6" fill="#ffffff"/>',
     ]
-    for number, measurement in enumerate(measurements, 1):
-        top = number * _ROW + 6
-        width = max(1, round(_BAR * measurement.value / maximum))
-        colour = "#1f6feb" if measurement.label.startswith("dns-api") else "#8c959f"
-        parts += [
-            f'<text x="{_LABEL - 8}" y="{top + 15}" text-anchor="end">{escape(measurement.label)}</text>',
-            f'<rect x="{_LABEL}" y="{top}" width="{width}" height="{_ROW - 8}" fill="{colour}"/>',
-            f'<text x="{_LABEL + width + 6}" y="{top + 15}">{measurement.value:,.2f}</text>',
-        ]
-    return "\n".join([*parts, "</svg>"]) + "\n"
+    return "\n".join([*header, *parts, "</svg>"]) + "\n"

@@ -71,6 +71,7 @@ QUERIES: Final = {
     "tcp": Queries("TCP, pipelined", mode="tcp"),
     "connect": Queries("TCP, one query per connection", mode="connect"),
 }
+CHARTED: Final = ("plain", "nsec", "nsec3", "tcp", "connect")
 FLOODS: Final = {
     **{name: QUERIES[name] for name in ("nxdomain", "any", "dname", "ecs", "nsec", "nsec3")},
     "cookie": Queries("new cookies", replace(NORMAL, options=COOKIE)),
@@ -136,7 +137,8 @@ class _Run:
         rates = self._medians(ports, lambda port: self._rate(port, queries, workload.mode))
         ours, results = rates[DNS_API.name], {each.name: rates[each.name] for each in servers}
         if peer_rates := list(results.values())[1:]:
-            yield Measurement(f"{workload.title} (kQPS)", ours / max(peer_rates), "x", at_least=1, servers=results)
+            ratio, label = ours / max(peer_rates), workload.title if name in CHARTED else ""
+            yield Measurement(f"{workload.title} (kQPS)", ratio, "x", at_least=1, label=label, servers=results)
         for base, (_, target) in bases.items():
             yield Measurement(f"{workload.title} / {base}", ours / rates[base], "x", at_least=target)
 

@@ -3,6 +3,9 @@ apiVersion: dns.appthrust.io/v1alpha1
 kind: ZoneClass
 metadata:
   name: example
+  annotations:
+    # Keeps `dns-api zone create` from choosing this class for other domains. Omit it in a shared class.
+    dns.appthrust.io/created-for: example.com
 spec:
   provider:
     name: hosted.dns.appthrust.io

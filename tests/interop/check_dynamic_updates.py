@@ -7,7 +7,6 @@ import json
 import os
 import random
 import re
-import socket
 import subprocess
 import sys
 from collections import Counter
@@ -17,21 +16,17 @@ from pathlib import Path
 
 import pytest
 import yaml
-from cryptography import x509
 
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND
 from bench.rfc2136 import run_primary
 from kube.config import connect
 from tests.cli.command import Cli
+from tests.interop.pebble import certificate_names, run_pebble
 from tests.product.conftest import new_harness
 from tests.product.product import Product
 from tests.product.run import run_product
 from tests.product.update.client import create_key
-from tools.certificates import CertificateAuthority, KeyPairFiles
-from tools.polling import poll_until
-from tools.ports import free_port
-from tools.process import ManagedProcess
 
 DOMAINS = ("-d", "example.com", "-d", "*.example.com")
 SEQUENCES, PARALLEL, MESSAGES = 1000, 50, 4
@@ -57,33 +52,9 @@ def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
 
 
 @pytest.fixture
-def acme_url(product: Product, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """Run Pebble, which validates challenges against the product's name server."""
-    authority, port = CertificateAuthority(), free_port()
-    authority.write(KeyPairFiles(tmp_path), 2, "localhost")
-    (tmp_path / "ca.pem").write_bytes(authority.pem)
-    for variable in ("REQUESTS_CA_BUNDLE", "LEGO_CA_CERTIFICATES"):
-        monkeypatch.setenv(variable, str(tmp_path / "ca.pem"))
-    config = {
-        "listenAddress": f"127.0.0.1:{port}",
-        "certificate": f"{tmp_path}/tls.crt",
-        "privateKey": f"{tmp_path}/tls.key",
-    }
-    (tmp_path / "pebble.json").write_text(json.dumps({"pebble": config}))
-    command = ["pebble", "-config", f"{tmp_path}/pebble.json", "-dnsserver", f"127.0.0.1:{product.dns.port}"]
-    pebble = ManagedProcess(command, tmp_path / "pebble.log", {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"})
-
-    def is_listening() -> bool:
-        pebble.assert_running()
-        with socket.socket() as sock:
-            return sock.connect_ex(("127.0.0.1", port)) == 0
-
-    pebble.start()
-    try:
-        poll_until(is_listening, "Pebble")
-        yield f"https://localhost:{port}/dir"
-    finally:
-        pebble.stop()
+def acme_url(product: Product, tmp_path: Path) -> Iterator[str]:
+    with run_pebble(tmp_path, product.dns.port) as url:
+        yield url
 
 
 def new_key(product: Product, *args: str) -> str:
@@ -100,10 +71,7 @@ def run(folder: Path, *command: str) -> str:
 
 
 def assert_issued(product: Product, path: Path) -> None:
-    names = x509.load_pem_x509_certificate(path.read_bytes()).extensions.get_extension_for_class(
-        x509.SubjectAlternativeName
-    )
-    assert set(names.value.get_values_for_type(x509.DNSName)) == {"example.com", "*.example.com"}
+    assert certificate_names(path) == {"example.com", "*.example.com"}
     assert not product.dns.query("_acme-challenge.example.com", "TXT").answer
 
 

@@ -1,108 +1,115 @@
-"""Run the examples in the README and the documentation against `dns-api up`."""
+"""Run the examples in the README and the tutorials against `dns-api up`.
+
+tests/interop/check_tutorials.py covers the steps that need a certificate authority or a real control plane.
+"""
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
-from dataclasses import dataclass
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).resolve().parents[2]
-TIMEOUT_S = 60
-# Object ages and change guard hashes differ between runs.
-VOLATILE = re.compile(r"\b\d+[smh](\d+[sm])?$|\b[0-9a-f]{16}\b")
+from tests.cli.command import spawn
+from tests.readme.shell import Shell, code_blocks, matches, read_page
+from tools.polling import poll_until
+from tools.ports import free_port
+from tools.process import ROOT, ManagedProcess
+
+EXAMPLE = ("-f", str(ROOT / "examples/hosted"))
 
 
-@dataclass(frozen=True, slots=True)
-class Session:
-    """A running `dns-api up` with the example zone."""
-
-    data_dir: Path
-    dns_port: str
-    banner: str
-
-    def run(self, command: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
-        """Run a documented shell command with this session's port and temporary directory."""
-        command = command.replace("-p 5353", f"-p {self.dns_port}").replace("/tmp/", f"{self.data_dir.parent}/")
-        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        return subprocess.run(
-            ["bash", "-c", command],
-            cwd=ROOT,
-            env={**os.environ, "KUBECONFIG": str(self.data_dir / "kubeconfig"), "PATH": path},
-            input=stdin,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            timeout=TIMEOUT_S,
-            check=False,
-        )
+@contextmanager
+def run_up(folder: Path, *options: str) -> Iterator[tuple[Shell, str]]:
+    """Yield a shell, and the startup output with the default ports."""
+    (folder / "examples").symlink_to(ROOT / "examples")
+    listeners = (f"--{name}=127.0.0.1:0" for name in ("api", "dns", "console"))
+    with spawn("up", *listeners, *options, environment={"HOME": str(folder)}, folder=folder) as up:
+        up.stdout.read_until("Ctrl-C")
+        banner = "\n".join(up.stdout.seen)
+        ports = {
+            re.findall(rf"{name} +\S+:(\d+)", banner)[0]: default
+            for name, default in (("DNS", "5353"), ("API", "6443"), ("console", "8053"))
+        }
+        shell = Shell(folder, folder / ".dns-api/kubeconfig", int(next(iter(ports))))
+        yield shell, re.sub(r"\d+", lambda number: ports.get(number[0], number[0]), banner)
 
 
-@pytest.fixture
-def session(tmp_path: Path) -> Iterator[Session]:
-    data_dir = tmp_path / "data"
-    command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(data_dir)]
-    command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "-f", "examples/hosted"]
-    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            assert process.stdout is not None
-            banner = ""
-            for line in process.stdout:
-                banner += line
-                if "Ctrl" in line:
-                    break
-            port = re.search(r"DNS +127\.0\.0\.1:(\d+)", banner)
-            assert port is not None, banner
-            banner = banner.replace(str(data_dir), ".dns-api").replace(port[1], "5353")
-            banner = re.sub(r":\d+/\?token=\S+", ":8053/?token=...", banner)
-            yield Session(data_dir, port[1], re.sub(r"(https://127\.0\.0\.1):\d+", r"\1:6443", banner))
-        finally:
-            process.terminate()
+@contextmanager
+def run_bind(folder: Path, port: int, zone: str) -> Iterator[None]:
+    folder.mkdir()
+    (folder / "named.conf").write_text(
+        f'options {{ directory "{folder}"; pid-file none; session-keyfile none; listen-on port {port} {{ 127.0.0.1; }};'
+        f" listen-on-v6 {{ none; }}; recursion no; notify no; dnssec-validation no; }}; controls {{ }}; {zone}"
+    )
+    bind = ManagedProcess(["/usr/sbin/named", "-g", "-n1", "-c", str(folder / "named.conf")], folder / "log")
+    bind.start()
+    try:
+        poll_until(lambda: " running\n" in (folder / "log").read_text(), "BIND")
+        yield
+    finally:
+        bind.stop()
 
 
-def code_blocks(page: str | Path, language: str) -> list[str]:
-    return re.findall(rf"```{language}\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
+def test_getting_started(tmp_path: Path) -> None:
+    page = read_page("docs/getting-started.md")
+    with run_up(tmp_path, *EXAMPLE) as (shell, banner):
+        assert matches(code_blocks(page, "text")[0], banner), banner
+        shell.follow(page)
 
 
-def normalize(output: str) -> list[str]:
-    return [VOLATILE.sub("*", line.rstrip()) for line in output.splitlines()]
+def test_readme_shows_the_first_steps_of_getting_started() -> None:
+    steps = code_blocks(read_page("docs/getting-started.md"), "console")
+    assert code_blocks(read_page("README.md"), "console") == steps[:1]
 
 
-def assert_console_output(session: Session, page: str) -> None:
-    steps = re.split(r"^\$ ", "".join(code_blocks(page, "console")), flags=re.MULTILINE)[1:]
-    assert steps
-    for step in steps:
-        command, _, expected = step.partition("\n")
-        assert normalize(session.run(command).stdout) == normalize(expected), command
-
-
-def test_readme_matches_real_output(session: Session) -> None:
-    assert code_blocks("README.md", "text") == [session.banner]
-    assert_console_output(session, "README.md")
-
-
-def test_tutorial_matches_real_output(session: Session) -> None:
-    assert_console_output(session, "docs/getting-started.md")
+def follow_home_lab(shell: Shell) -> None:
+    """Follow the tutorial, but keep the queries for the parent's DS records on loopback."""
+    before, after = read_page("docs/tutorials/home-lab.md").split("## Sign the zone")
+    shell.follow(before)
+    patch = '{"spec": {"parameters": {"resolvers": ["127.0.0.1:5353"]}}}'
+    shell.ok(f"kubectl patch zoneclass home.example --type merge -p '{patch}'")
+    shell.follow(after)
 
 
 @pytest.mark.slow
-def test_documented_manifests_pass_admission(session: Session) -> None:
+def test_home_lab(tmp_path: Path) -> None:
+    with run_up(tmp_path) as (shell, _):
+        follow_home_lab(shell)
+
+
+@pytest.mark.slow
+def test_ingress(tmp_path: Path) -> None:
+    with run_up(tmp_path) as (shell, _):
+        shell.follow(read_page("docs/tutorials/ingress.md"))
+
+
+@pytest.mark.slow
+def test_move_from_bind(tmp_path: Path) -> None:
+    with run_up(tmp_path) as (shell, _):
+        port = free_port()
+        page = read_page("docs/tutorials/move-from-bind.md").replace("5454", str(port))
+        primary, secondary = code_blocks(page, "text")
+        before, after = page.split("## Make BIND a secondary")
+        with run_bind(tmp_path / "primary", port, primary.replace("/etc/bind", f"{ROOT}/examples/zonefile")):
+            shell.follow(before)
+        with run_bind(tmp_path / "secondary", port, secondary.replace("5353", str(shell.dns_port))):
+            shell.follow(after)
+
+
+@pytest.mark.slow
+def test_documented_manifests_pass_admission(tmp_path: Path) -> None:
     manifests = [
         block
         for page in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))
-        for block in code_blocks(page, "yaml")
-        if block.startswith("apiVersion:") and "kind: Kustomization" not in block
+        for block in code_blocks(read_page(page), "yaml")
+        if re.match("apiVersion: (?!kustomize|cert-manager)", block)
     ]
-    # The guide's Zone has the same name as the running example.
-    stdin = "---\n".join(manifests).replace("metadata: {name: example.com}", "metadata: {name: other}")
-    result = session.run(
-        "kubectl create namespace team && kubectl apply --server-side --force-conflicts -f crds/providers"
-        " && kubectl create --dry-run=server -f -",
-        stdin,
-    )
-    assert result.returncode == 0, result.stdout
+    with run_up(tmp_path, *EXAMPLE) as (shell, _):
+        shell.ok("kubectl create namespace team")
+        shell.ok(f"kubectl apply --server-side --force-conflicts -f '{ROOT}/crds/providers'")
+        # The guide's Zone has the same name as the running example.
+        stdin = "---\n".join(manifests).replace("metadata: {name: example.com}", "metadata: {name: other}")
+        shell.ok("kubectl create --dry-run=server -f -", stdin)
