@@ -6,6 +6,7 @@ import hashlib
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from ipaddress import ip_address
 from typing import Final
 
@@ -17,7 +18,7 @@ from cli.console.cluster import find_problems, guard_hash, zone_path
 from cli.console.pages import PAGE_SIZE, paginate
 from cli.console.server import Page, Redirect, Request
 from cli.record.changes import Change, ZoneEditor, apply_changes, is_served, plan_changes, wait_for, wait_for_changes
-from cli.record.store import Record, list_visible, relative_name
+from cli.record.store import Record, list_visible, record_namespace, relative_name
 from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
 from cli.withdrawal import create_waiver, parse_reservation
 from cli.zone import lifecycle
@@ -25,7 +26,7 @@ from cli.zone.builder import ImportTarget, ZoneImportError
 from cli.zone.history import apply_rollback, format_content, plan_rollback
 from cli.zone.importer import format_report, format_summary, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import API_VERSION, CONFIRM_CHANGE, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
 from controllers.api.zone import parse_zone
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
@@ -68,7 +69,7 @@ def _version(record: Record | None) -> str:
 
 
 def _record_namespace(request: Request) -> str:
-    return request.cluster.selected_namespace or request.path["namespace"]
+    return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, request.path["namespace"])
 
 
 def _lines(record: Record | None) -> list[str]:
@@ -101,11 +102,21 @@ async def create_zone(request: Request) -> Page | Redirect:
     return Page("create_zone", 422 if errors else 200, errors=errors, classes=classes, default_namespace=namespace)
 
 
+async def _read_selected(request: Request, records: Sequence[Record]) -> Record | None:
+    """Read the record named by the `key` field again, because the cache can lag behind a concurrent edit."""
+    with suppress(NotFound):
+        if cached := next((each for each in records if str(each.key) == request.field("key")), None):
+            live = replace(cached, manifest=await request.cluster.client.get(RECORD_SETS, **cached.key._asdict()))
+            if live.status != "Deleting" and zone_ref_key(live.manifest) == zone_ref_key(cached.manifest):
+                return live
+    return None
+
+
 async def edit_record(request: Request) -> Page | Redirect:
     """Add a record, or edit or delete the RecordSet named by the `key` field."""
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     records = await request.cluster.records(zone)
-    old = next((each for each in records if str(each.key) == request.field("key") and each.status != "Deleting"), None)
+    old = await _read_selected(request, records)
     form, deleting = {"type": "A", **request.form}, "delete" in request.form
     if old:
         form |= {"name": old.name, "type": old.type}
@@ -192,7 +203,7 @@ async def import_records(request: Request) -> Page | Redirect:
 
 def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Change], list[str]]:
     spec = parse_zone(zone).spec
-    if not re.search(r'^[^;"\n]*\sSOA\s', text, re.IGNORECASE | re.MULTILINE):  # Accept a fragment of a zone file.
+    if not re.search(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])', text, re.IGNORECASE | re.MULTILINE):  # Accept a fragment.
         text += f"\n{spec.domain_name}. 300 SOA . . 1 1 1 1 1\n{spec.domain_name}. 300 NS invalid.\n"
     try:
         target = ImportTarget(zone["metadata"]["name"], None, spec.zone_class_ref, spec.provider)

@@ -28,7 +28,7 @@ from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
 from controllers.probe.answer import ProbeRecord, build_question
 from controllers.probe.client import NetworkDnsClient
-from controllers.probe.prober import Prober
+from controllers.probe.prober import ProbePlan, Prober
 from controllers.providers.external.comparison import format_answer
 from controllers.providers.external.config import ExternalConfig
 from kube.errors import Forbidden
@@ -101,7 +101,9 @@ async def trace(request: Request) -> Page:
 
     parsed, domain = parse_zone(zone), zone["spec"]["domainName"]
     options = VerifyRequest(parsed.key.name, parsed.key.namespace, (), (), QUERY_TIMEOUT_S, cluster.system_namespace)
-    plan = await build_probe_plan(cluster.client, parsed, (), options)
+    plan = ProbePlan(domain, (), timeout_s=QUERY_TIMEOUT_S)
+    with suppress(Forbidden):  # Without access to the ZoneClass, follow the delegation.
+        plan = await build_probe_plan(cluster.client, parsed, (), options)
     plan = replace(plan, records=tuple(ProbeRecord(name, kind.code) for kind in types))
     probed = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
 

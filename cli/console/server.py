@@ -167,6 +167,8 @@ class Console:
 
 
 async def _read_form(request: web.Request) -> dict[str, str]:
+    if request.content_type.startswith("multipart/"):  # Parsing it would create temporary files before sign-in.
+        raise web.HTTPUnsupportedMediaType(text="The form must be URL-encoded.")
     try:
         fields = await request.post() if request.method == "POST" else request.query
     except (ValueError, LookupError) as error:

@@ -87,7 +87,8 @@ class ZoneEditor:
 
     def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
-        old, rdatas = self.find(name, kind), self._parse(kind, values)
+        old = self.find(name, kind)
+        rdatas = self._parse(kind, values, old)
         if not rdatas or "" in values:
             raise InputError("values", f"the {kind} record needs a value")
         if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
@@ -116,7 +117,7 @@ class ZoneEditor:
         if (old := self.find(name, kind)) is None:
             raise InputError("name", f"{self._domain} has no {kind} record at {name}; see `dns-api record list`")
         present = {canonical_rdata(kind.code, wire): text for wire, text in zip(old.rdatas, old.values, strict=True)}
-        removed = self._parse(kind, values)
+        removed = self._parse(kind, values, old)
         if not removed.keys() <= present.keys():
             raise InputError("values", f"{old} has no such value; its values are {', '.join(old.values)}")
         kept = [text for wire, text in present.items() if values and wire not in removed]
@@ -143,8 +144,9 @@ class ZoneEditor:
             old.owner.require_editable(str(old), self._force)
         return Change(old, new)
 
-    def _parse(self, kind: RecordType, values: Sequence[str]) -> dict[bytes, bytes]:
-        wires = [parse_value(kind, each, self._domain) for each in values]
+    def _parse(self, kind: RecordType, values: Sequence[str], old: Record | None) -> dict[bytes, bytes]:
+        stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}  # Parsing would change their case.
+        wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
 
 

@@ -21,7 +21,7 @@ from cli.api.connection import (
 )
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
 from cli.record.changes import Change, ZoneEditor, apply_changes, discard_rejected, plan_changes, wait_for_changes
-from cli.record.store import get_zone, infer_zone, list_records, list_visible, relative_name
+from cli.record.store import get_zone, infer_zone, list_records, list_visible, record_namespace, relative_name
 from cli.record.values import InputError, parse_ttl, parse_type
 from cli.table import TableWriter
 from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests
@@ -194,8 +194,9 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
     async def build(client: Client) -> list[Change]:
         kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl.removeprefix("\0"))
         zone = await (get_zone(client, record.zone, own) if record.zone else infer_zone(client, record.name, own))
-        namespace = own if flags.namespace or own != "default" else zone["metadata"]["namespace"]
-        editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=record.force)
+        namespace = record_namespace(flags.namespace, own, zone["metadata"]["namespace"])
+        force = record.force or (flags.dry_run and flags.output is not OutputFormat.TABLE)  # A manifest for GitOps.
+        editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=force)
         name, values = relative_name(record.name, zone), group_values(kind, args)
         if verb == "delete":
             return editor.delete(name, kind, values)

@@ -191,12 +191,19 @@ async def get_zone(client: Client, text: str, namespace: str) -> Manifest:
 async def infer_zone(client: Client, text: str, namespace: str) -> Manifest:
     """Find the Zone with the longest domain that contains a name or address. Raises InputError."""
     name, zones = parse_name(text), await list_visible(client, ZONES, namespace)
-    domains = [domain for each in zones if is_at_or_below(name, domain := each["spec"]["domainName"])]
+    zones = [each for each in zones if is_at_or_below(name, each["spec"]["domainName"])]
+    # Another tenant must not be able to attract records by declaring a Zone that is refused.
+    zones = [each for each in zones if each["metadata"]["namespace"] == namespace or not _is_refused(each)] or zones
+    domains = [each["spec"]["domainName"] for each in zones]
     if not domains:
         argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
         hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
         raise InputError("name", f"no Zone contains {name}; {hint}")
     return _choose([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
+
+
+def _is_refused(zone: Manifest) -> bool:
+    return (find_condition(zone, "Accepted") or {}).get("status") == "False" and not zone["status"].get("nameServers")
 
 
 def _choose(zones: list[Manifest], namespace: str) -> Manifest:
@@ -205,6 +212,11 @@ def _choose(zones: list[Manifest], namespace: str) -> Manifest:
         names = ", ".join(str(ObjectKey.parse(each)) for each in zones)
         raise InputError("zone", f"several Zones match; specify one of {names} as the zone")
     return zones[0]
+
+
+def record_namespace(selected: str | None, of_context: str, of_zone: str) -> str:
+    """Return the namespace for a new RecordSet."""
+    return selected or (of_zone if of_context == "default" else of_context)
 
 
 def relative_name(text: str, zone: Manifest) -> OwnerName:

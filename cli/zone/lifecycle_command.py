@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Annotated, Final
 
 import typer
@@ -17,9 +18,10 @@ from cli.record.store import Record, find_owner, get_zone, list_records, list_vi
 from cli.record.values import parse_domain
 from cli.zone.lifecycle import build_zone, class_key, create_zone, delete_dedicated_class, zones_of_class
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
+from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from zonemodel.name import ancestors
@@ -135,6 +137,8 @@ def delete_command(
         for label, owner in [(subject, find_owner(zone)), *((str(each), each.owner) for each in records)]:
             if owner:
                 owner.require_editable(label, force)
+        if hidden := await _hidden_namespaces(client, zone, records):
+            raise CommandError(f"{subject} has records that you cannot read in {', '.join(hidden)}; have them deleted")
         content = pluralize(len(records), "record set")
         if records and not with_records:
             raise CommandError(f"{subject} has {content}; to delete everything, add --with-records")
@@ -149,6 +153,17 @@ def delete_command(
         return 0
 
     run_with_client(connection, delete)
+
+
+async def _hidden_namespaces(client: Client, zone: Manifest, visible: Sequence[Record]) -> list[str]:
+    """Return the other namespaces that publish records in a zone, but none of `visible`."""
+    key, found = ObjectKey.parse(zone), set[str]()
+    with suppress(Forbidden):
+        for unit in (await client.list(ZONE_UNITS, namespace=key.namespace)).items:
+            if unit["spec"]["zone"]["ref"] == key._asdict():
+                items = unit["spec"].get("recordSets", ())
+                found |= {each["recordSetNamespace"] for each in items if not each.get("deletionRequested")}
+    return sorted(found - {key.namespace, *(each.key.namespace for each in visible)})
 
 
 async def _delete(client: Client, zone: Manifest, flags: WriteFlags, records: Sequence[Record] = ()) -> None:

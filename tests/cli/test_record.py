@@ -8,6 +8,7 @@ import shlex
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any
+from unittest.mock import AsyncMock
 
 import dns.message
 import dns.query
@@ -17,17 +18,18 @@ import yaml
 from cli.api.connection import CommandError
 from cli.record.changes import ZoneEditor, apply_changes, wait_for_changes
 from cli.record.command import group_values
-from cli.record.store import Record, find_owner, get_zone, list_records
+from cli.record.store import Record, find_owner, get_zone, infer_zone, list_records
 from cli.record.values import InputError, parse_domain, parse_value
 from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
 from kube.config import connect
 from kube.errors import Conflict
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.conftest import Up
-from tests.cli.manifest import to_yaml, zone_class
+from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
+from tools.polling import poll_until
 from zonemodel.name import Fqdn, OwnerName
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import format_rdata
+from zonemodel.records import RecordType, decode_rrset
+from zonemodel.records.rdata import format_rdata, parse_rdata
 
 WWW = OwnerName("www")
 
@@ -60,6 +62,14 @@ def test_values_are_read_as_typed_in_a_shell(line: str, expected: list[str]) -> 
     assert [format_rdata(kind.code, parse_value(kind, each, "z.test")) for each in group_values(kind, args)] == expected
 
 
+def test_existing_values_keep_their_case() -> None:
+    kind, value = RecordType.PTR, r"My\032Printer._ipp._tcp.z.test."
+    spec = {"name": WWW, "type": kind, **decode_rrset(kind, [parse_rdata(kind.code, value)])}
+    old = Record({"metadata": {"namespace": "n", "name": "r"}, "spec": spec}, Fqdn("z.test"))
+    (change,) = ZoneEditor({"spec": {"domainName": "z.test"}}, [old], "n").add(WWW, kind, ["other"])
+    assert set(change.record.values) == {value, "other.z.test."}
+
+
 def test_networks_become_reverse_zones() -> None:
     assert parse_domain("192.0.2.0/24") == "2.0.192.in-addr.arpa"
     assert parse_domain("2001:db8::/32") == "8.b.d.0.1.0.0.2.ip6.arpa"
@@ -80,12 +90,12 @@ def test_each_command_returns_when_its_change_is_served(cli: Cli, up: Up, domain
     cli.ok("record", "add", "@", "TXT", "v=spf1", "-all", "--zone", domain)
     assert resolve(up, domain, "TXT") == ['300 "v=spf1 -all"']
     assert cli.ok("record", "list", typed).split()[7:] == [name, "A", "60", "Programmed", "-", "192.0.2.6"]
-    assert cli.ok("zone", "list").split()[-3:] == ["2", "-", "Programmed"]
+    poll_until(lambda: cli.ok("zone", "list").split()[-3:] == ["2", "-", "Programmed"], "the Zone's status")
     cli.ok("record", "delete", name, "A")
     assert resolve(up, name, "A") == []
     assert "--with-records" in cli.fails("zone", "delete", domain)
     cli.ok("zone", "delete", domain, "--with-records")
-    assert cli.object("zones,recordsets,zoneclasses")["items"] == []
+    poll_until(lambda: not cli.object("zones,recordsets,zoneclasses")["items"], "all objects to be deleted")
 
 
 def test_addresses_become_a_cname_without_an_outage(cli: Cli, up: Up, served_zone: str) -> None:
@@ -134,6 +144,40 @@ def test_other_namespaces_are_refused_and_leave_nothing_behind(cli: Cli, served_
     assert "was rejected" in other.fails(*add)
     assert "NotAllowedByZone" not in other.ok("record", "list", served_zone)
     assert "belongs to namespace" in other.fails("zone", "delete", served_zone)
+
+
+def test_zone_with_unreadable_records_is_kept(cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    zone, selector = cli.object("zone/zone"), {"matchLabels": {"kubernetes.io/metadata.name": "default"}}
+    grant = {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": "www"}, "types": ["A"]}]}
+    cli.ok("apply", "-f", "-", stdin=to_yaml(manifest("Zone", "zone", zone["spec"] | {"allowedRecordSets": [grant]})))
+    cli.ok("wait", "zone/zone")
+    tenant, record = cli.in_namespace("default"), (f"www.{served_zone}", "A", "192.0.2.5")
+    tenant.ok("record", "add", *record)
+    monkeypatch.setattr("cli.zone.lifecycle_command.list_records", AsyncMock(return_value=[]))
+    assert "cannot read in default" in cli.fails("zone", "delete", served_zone)
+    tenant.ok("record", "delete", *record)
+
+
+async def test_refused_zone_of_another_tenant_is_not_inferred() -> None:
+    client = AsyncMock()
+    client.list.return_value.items = parent, child = [
+        {
+            "metadata": {"namespace": namespace, "name": "zone"},
+            "spec": {"domainName": domain},
+            "status": {"conditions": [{"type": "Accepted", "status": accepted}]},
+        }
+        for namespace, domain, accepted in (("platform", "z.test", "True"), ("tenant", "www.z.test", "False"))
+    ]
+    assert await infer_zone(client, "www.z.test", "default") == parent
+    assert await infer_zone(client, "www.z.test", "tenant") == child
+
+
+def test_dry_run_prints_the_manifest_of_a_gitops_record(cli: Cli, served_zone: str) -> None:
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("git", labels={"kustomize.toolkit.fluxcd.io/name": "dns"})))
+    cli.ok("wait", "recordsets")
+    edit = ("record", "set", f"git.{served_zone}", "A", "192.0.2.77", "-o", "yaml")
+    assert "managed by Flux" in cli.fails(*edit)
+    assert "192.0.2.77" in cli.ok(*edit, "--dry-run")
 
 
 def test_dnssec_never_changes_other_zones_unasked(cli: Cli, up: Up, served_zone: str) -> None:

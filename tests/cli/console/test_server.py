@@ -132,6 +132,31 @@ async def test_namespace_permissions_apply(
         await cluster.close()
 
 
+async def test_unusual_forms(url: str, namespace: str, served_zone: str) -> None:
+    async with sign_in(url) as session:
+        assert (await session.send("/", {}, **{"Content-Type": "multipart/form-data; boundary=a"}))[0] == 415
+        form = {"text": "www 60 CNAME soa\nsoa 60 A 192.0.2.1\n"}
+        assert "2 record sets will change" in (await session.send(f"/zones/{namespace}/zone/import", form))[1]
+
+
+async def test_edits_use_current_records_and_the_context_namespace(
+    up: Up, cli: Cli, namespace: str, served_zone: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await asyncio.to_thread(cli.ok, "record", "set", served_zone, "A", "192.0.2.1")
+    async with connect(up.kubeconfig) as client:
+        cluster, path = Cluster(Connection(client, "tenant", "test"), None, "system"), f"/zones/{namespace}/zone/record"
+        stale = await cluster.records(await cluster.zone({"namespace": namespace, "zone": "zone"}))
+        await cluster.close()
+        monkeypatch.setattr(cluster, "records", AsyncMock(return_value=stale))
+        await asyncio.to_thread(cli.ok, "record", "set", served_zone, "A", "192.0.2.2")
+        async with (
+            AppServer(Console(cluster, "t", VIEWS).app) as server,
+            sign_in(str(server.make_url("/?token=t"))) as session,
+        ):
+            assert "192.0.2.2" in (await session.send(f"{path}?key={stale[0].key}"))[1]
+            assert "tenant" in (await session.send(path, {"name": "www", "values": "192.0.2.3"}))[1]
+
+
 async def test_up_avoids_a_taken_port_and_its_console_ends_with_it(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         addresses = ["--api=127.0.0.1:0", "--dns=127.0.0.1:0", f"--console=127.0.0.1:{taken.getsockname()[1]}"]
