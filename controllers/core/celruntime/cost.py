@@ -109,6 +109,24 @@ def find_names(serialized: bytes) -> set[str]:
     }
 
 
+def find_read_paths(node: Node, path: tuple[str, ...] | None = ()) -> Iterator[tuple[str, ...]]:
+    """Yield the field paths whose content an expression can read. A `has()` test reads no content."""
+    children: tuple[Node, ...] = ()
+    match node:
+        case Ident() if path is not None:
+            yield (node.name, *path)
+        case Select():
+            yield from find_read_paths(node.operand, None if node.test_only or path is None else (node.field, *path))
+        case Call():
+            children = node.arguments
+        case CollectionLiteral():
+            children = node.elements
+        case Comprehension():
+            children = (node.source, node.initial, node.condition, node.step, node.result)
+    for child in children:
+        yield from find_read_paths(child)
+
+
 def _walk(message: Any) -> Iterator[Any]:
     yield message
     for field, value in message.ListFields():

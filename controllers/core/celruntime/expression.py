@@ -8,7 +8,7 @@ redirected to a caching implementation, because the engine recompiles the patter
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from functools import lru_cache
@@ -24,9 +24,24 @@ from google.protobuf import (  # type: ignore[import-untyped] # no stubs are ins
     wrappers_pb2,
 )
 
-from controllers.core.celruntime.cost import MAX_COST, CostError, estimate_cost, find_names, parse_checked, rename_calls
+from controllers.core.celruntime.cost import (
+    MAX_COST,
+    CostError,
+    estimate_cost,
+    find_names,
+    find_read_paths,
+    parse_checked,
+    rename_calls,
+)
 from controllers.core.celruntime.library import LIBRARY_COSTS, declare_library, to_json
-from controllers.core.celruntime.shape import InputError, Shape, ShapeKind, bound_from_shape, convert_input
+from controllers.core.celruntime.shape import (
+    InputError,
+    InputSizeError,
+    Shape,
+    ShapeKind,
+    bound_from_shape,
+    convert_input,
+)
 from controllers.core.pattern import Pattern
 from zonemodel.name import validate_domain_name
 
@@ -195,6 +210,10 @@ class Expression:
         """Return the variables and fields that the expression refers to."""
         return find_names(self._compiled.serialize())
 
+    def read_paths(self) -> set[tuple[str, ...]]:
+        """Return the field paths whose content the expression can read."""
+        return set(find_read_paths(parse_checked(self._compiled.serialize())))
+
     def evaluate(self, values: Bindings) -> Any | CelFailure:
         """Evaluate the expression and return its JSON result or the failure."""
         try:
@@ -265,16 +284,38 @@ class Environment:
             )
         return Expression(text, steps, compiled)
 
-    def bind(self, values: Mapping[str, object]) -> Bindings | CelFailure:
-        """Check variable values against their size limits and convert them for evaluation."""
+    def bind(self, values: Mapping[str, object], readers: Collection[Expression] = ()) -> Bindings | CelFailure:
+        """Check variable values against their size limits and convert them for evaluation.
+
+        If only `readers` will be evaluated, the limits do not apply to the lists that they do not read.
+        """
         try:
-            data = {
-                name: convert_input(values.get(name), shape, name, bounded=self._bounded)
-                for name, shape in self._shapes.items()
-            }
+            try:
+                data = self._convert(values)
+            except InputSizeError:
+                if not readers:
+                    raise
+                paths = {path for reader in readers for path in reader.read_paths()}
+                data = self._convert(_clear_unread_lists(values, Shape(ShapeKind.OBJECT, self._shapes), paths))
         except InputError as error:
             return CelFailure(str(error))
         return Bindings(self._untyped.Activation(data))
+
+    def _convert(self, values: Mapping[str, object]) -> dict[str, Any]:
+        return {
+            name: convert_input(values.get(name), shape, name, bounded=self._bounded)
+            for name, shape in self._shapes.items()
+        }
+
+
+def _clear_unread_lists(value: Any, shape: Shape, read: Collection[tuple[str, ...]], path: tuple[str, ...] = ()) -> Any:
+    if path in read:
+        return value
+    if shape.kind is ShapeKind.OBJECT and isinstance(value, Mapping):
+        return {
+            key: _clear_unread_lists(value.get(key), each, read, (*path, key)) for key, each in shape.fields.items()
+        }
+    return [] if isinstance(value, list | tuple) else value
 
 
 def _cel_type(messages: DescriptorBuilder, name: str, shape: Shape) -> Any:

@@ -240,6 +240,10 @@ class InputError(ValueError):
     """A CEL input that is too large, too deeply nested or not valid JSON."""
 
 
+class InputSizeError(InputError):
+    """A string or collection that exceeds its own limit."""
+
+
 def convert_input(value: object, shape: Shape, name: str, *, bounded: bool = True) -> Any:
     """Prepare a value for CEL: drop null and undeclared fields, and convert numbers to their schema type.
 
@@ -299,13 +303,13 @@ class _InputConverter:
         except UnicodeEncodeError:
             raise InputError(f"{path} contains an unpaired surrogate") from None
         if self._bounded and octets > max_bytes:
-            raise InputError(f"{path} must be at most {max_bytes} bytes, got {octets}")
+            raise InputSizeError(f"{path} must be at most {max_bytes} bytes, got {octets}")
         self._add_weight(octets, path)
         return value
 
     def _check_item_count(self, items: int, shape: Shape, path: str) -> None:
         if self._bounded and items > shape.max_items:
-            raise InputError(f"{path} must have at most {shape.max_items} items, got {items}")
+            raise InputSizeError(f"{path} must have at most {shape.max_items} items, got {items}")
 
     def _add_weight(self, octets: int, path: str) -> None:
         self._weight += octets

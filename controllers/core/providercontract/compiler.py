@@ -76,7 +76,8 @@ class RuleSet:
 
     def bind(self, variables: Mapping[str, object]) -> Bindings | FieldError:
         """Bind the CEL variables, or return an error if the object exceeds the input limits."""
-        values = self.environment.bind(variables)
+        readers = [rule.expression for rule in self.rules] + [toggle.expression for toggle in self.toggles]
+        values = self.environment.bind(variables, readers)
         if isinstance(values, CelFailure):
             return FieldError(
                 "spec", f"unsupported input: {values.reason}", f"an object within the CEL input limits of {self.label}"

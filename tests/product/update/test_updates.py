@@ -139,7 +139,7 @@ async def test_change_guard_refuses_the_whole_update(harness: Harness) -> None:
     await harness.apply(guarded)
     await harness.until_condition(ZONE_CLASSES, ZONE_CLASS, "Accepted", "True", "Accepted")
     updater = await create_key(harness)
-    text = " ".join(["x" * 255] * 12)  # Large enough for a transfer with several messages.
+    text = " ".join(["x" * 255] * 17)  # Exceeds the CEL string limit, and needs a transfer with several messages.
     assert await updater.send(*(f"add {name} 60 TXT {text} {end}" for name in "abc" for end in "12")) == "NOERROR"
     assert await updater.send(ADD, "delete a", "delete b") == "REFUSED"
     assert sorted(line[0] for line in updater.transfer()) == list("aabbcc")

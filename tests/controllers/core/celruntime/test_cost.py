@@ -190,3 +190,22 @@ def test_deeply_nested_input_is_rejected() -> None:
 
     assert isinstance(found, CelFailure)
     assert "deep" in found.reason
+
+
+@pytest.mark.parametrize("texts", [["a" * (MAX_TEXT_BYTES + 1)], ["a"] * (MAX_ITEMS + 1)])
+@pytest.mark.parametrize(
+    ("text", "is_read"),
+    [
+        ("has(self.texts) && self.few == ['a']", False),
+        ("size(self.texts) == 0", True),
+        ("self.few.all(a, a in self.texts)", True),
+        ("[self].all(a, size(a.texts) == 0)", True),
+        ("self.?texts.hasValue()", True),
+    ],
+)
+def test_limits_apply_only_to_lists_that_are_read(texts: list[str], text: str, is_read: bool) -> None:
+    rule = compile_rule(text)
+    assert isinstance(rule, Expression)
+    found = OPEN.bind({"self": {"texts": texts, "few": ["a"]}}, [rule])
+    assert isinstance(found, CelFailure) is is_read
+    assert isinstance(found, CelFailure) or rule.evaluate(found) is True
