@@ -26,8 +26,8 @@ from bench.report import Measurement, median, percentile
 from kube.objects import ObjectKey
 from server.sources.hosted.content import EncodedPage, SnapshotContent, SnapshotHeader, encode_page
 from server.sources.hosted.store import SnapshotStore
-from server.zone.compile import Zone, recompile
 from server.zone.index import ZoneChanges
+from server.zone.version import Zone
 from zonemodel.hosted_zone import SOA, NameServer, Transfer
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset
@@ -172,5 +172,5 @@ class _LargeZoneEditor:
         soa = RRset(before.owner, 6, before.ttl_s, (data[:-20] + serial.to_bytes(4, "big") + data[-16:],))
         owner = WireName(to_wire(f"h{host_index}.{ORIGIN}"))
         changes = ZoneChanges((soa, RRset(owner, 1, 300, (socket.inet_aton(host),))))
-        self._zone = recompile(self._zone, index.with_changes(changes), changes)
+        self._zone = self._zone.next_version(index.with_changes(changes), changes)
         self._catalog.replace(self._zone)

@@ -29,10 +29,10 @@ from server.answer.query import Query, parse_query
 from server.protocol.edns import OptionHandler, has_cookie, padding_for
 from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, UPDATE, DeferredReply, Question, Reply, Transport, opcode
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone
 from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
 from server.zone.lookup import SERVICE_TARGET_OFFSETS, resolve
+from server.zone.version import Zone
 from zonemodel import rdtype
 from zonemodel.rrset import RRset
 

@@ -16,7 +16,7 @@ from server.answer.responder import META_TYPES
 from server.plane.index import NativeIndex
 from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone
+from server.zone.version import Zone
 from zonemodel import rdtype
 from zonemodel.name import WireName, is_within
 from zonemodel.rrset import RRset
@@ -39,7 +39,7 @@ def bulk_load_file(path: Path, origin: str | None) -> Zone | None:
 def bulk_load_snapshot(
     origin: WireName, synthesized: Iterable[RRset], pages: Iterable[bytes], read: Callable[[bytes], RRset]
 ) -> Zone | None:
-    """Load a HostedZone snapshot natively, or return None if the Python compiler is needed.
+    """Load a HostedZone snapshot natively, or return None if the Python loader is needed.
 
     `read` parses the JSON lines that the native parser does not support, and may raise ValueError.
     """
@@ -53,7 +53,7 @@ def bulk_load_snapshot(
 
 
 def bulk_load_records(origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
-    """Compile unordered records natively, or return None if the Python compiler is needed."""
+    """Load unordered records natively, or return None if the Python loader is needed."""
     builder = BulkZoneBuilder(origin)
     for start in range(0, len(records), _BATCH_SIZE):
         builder.add_records(records[start : start + _BATCH_SIZE], synthesized=False)
@@ -82,6 +82,9 @@ def _to_zone(loaded: tuple[BulkZone, list[WireName]] | None) -> Zone | None:
 class NativeCatalog(Catalog):
     """A catalog that synchronously mirrors every change to native tables, for `threads` UDP workers."""
 
+    load_file = staticmethod(bulk_load_file)
+    load_snapshot = staticmethod(bulk_load_snapshot)
+    load_records = staticmethod(bulk_load_records)
     read_records = staticmethod(read_records)
 
     def __init__(
@@ -121,21 +124,6 @@ class NativeCatalog(Catalog):
         if counts := self.native.remove(apex):
             self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts)
         super().remove(apex)
-
-    def load_file(self, path: Path, origin: str | None) -> Zone | None:
-        return bulk_load_file(path, origin)
-
-    def load_snapshot(
-        self,
-        origin: WireName,
-        synthesized: Iterable[RRset],
-        pages: Iterable[bytes],
-        read: Callable[[bytes], RRset],
-    ) -> Zone | None:
-        return bulk_load_snapshot(origin, synthesized, pages, read)
-
-    def load_records(self, origin: WireName, records: Sequence[tuple[WireName, int, int, bytes]]) -> Zone | None:
-        return bulk_load_records(origin, records)
 
     def prepare(self, zone: Zone) -> None:
         zone.index = NativeIndex.convert(zone.index)

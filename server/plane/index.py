@@ -53,9 +53,6 @@ class NativeIndex(ZoneIndex):
     def has(self, name: WireName, type_: int) -> bool:
         return self.bulk.has(name, type_)
 
-    def owners_of(self, type_: int) -> Iterator[WireName]:
-        return _owners(self.bulk, type_)
-
     def chain_length(self, parameters: bytes) -> int:
         return self.bulk.chain_length(parameters)
 
@@ -75,14 +72,10 @@ class _RRsetView(Mapping[WireName, RRsetsByType]):
         raise KeyError(name)
 
     def __iter__(self) -> Iterator[WireName]:
-        return _owners(self._bulk, None)
+        page = 0
+        while (names := self._bulk.owners(None, page)) is not None:
+            yield from names
+            page += 1
 
     def __len__(self) -> int:
         return self._bulk.owner_count()
-
-
-def _owners(bulk: BulkZone, type_: int | None) -> Iterator[WireName]:
-    page = 0
-    while (names := bulk.owners(type_, page)) is not None:
-        yield from names
-        page += 1

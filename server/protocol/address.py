@@ -75,4 +75,3 @@ LOOPBACK: Final = NetworkSet.parse(("127.0.0.0/8", "::1"))
 _PRIVATE_IPV4: Final = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16")
 PRIVATE: Final = NetworkSet((*LOOPBACK, *NetworkSet.parse((*_PRIVATE_IPV4, "fc00::/7", "fe80::/10"))))
 """Loopback, private, shared and link-local addresses, none of which are routed on the internet (RFC 6890)."""
-ALL_NETWORKS: Final = NetworkSet.parse(("0.0.0.0/0", "::/0"))

@@ -13,8 +13,8 @@ import structlog
 from server.config import ZoneFile
 from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone, compile_zone
 from server.zone.validation import InvalidZoneError, validate_zone
+from server.zone.version import Zone
 from zonemodel.name import WireName
 from zonemodel.zonefile.codec import ZoneFileError, read_zone_file
 from zonemodel.zonefile.reader import NO_ORIGIN
@@ -142,7 +142,7 @@ def _list_directory(directory: Path) -> list[ZoneFile]:
 
 
 def read_zone(file: ZoneFile) -> Zone:
-    """Parse, validate and compile a master file. Raises ZoneFileError or InvalidZoneError."""
+    """Parse and validate a master file. Raises ZoneFileError or InvalidZoneError."""
     try:
         data = read_zone_file(file.path, file.origin)
         index = validate_zone(data)
@@ -154,4 +154,4 @@ def read_zone(file: ZoneFile) -> Zone:
         raise InvalidZoneError(f"{file.path}: {error}") from error
     for warning in data.warnings:
         log.warning("Master file loaded with a warning.", reason=warning)
-    return compile_zone(index)
+    return Zone(index)

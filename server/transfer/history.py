@@ -19,8 +19,8 @@ from server.transfer.diff import ZoneDiff, diff_zones, update_fingerprint, zone_
 from server.transfer.journal import MAX_JOURNAL_BYTES, Journal, JournalEntry, TransferStorage
 from server.transfer.record import is_newer, zone_serial
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone
 from server.zone.index import ZoneIndex
+from server.zone.version import Zone
 from zonemodel.name import WireName
 
 _MAX_FILE_BYTES: Final = 2 * MAX_JOURNAL_BYTES

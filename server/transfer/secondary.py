@@ -32,9 +32,9 @@ from server.transfer.journal import JournalEntry, TransferStorage
 from server.transfer.quota import TransferQuota
 from server.transfer.record import Record, Soa, apex_soa, read_soa, zone_serial
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.index import ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
+from server.zone.version import Zone
 from zonemodel.name import WireName, is_within
 from zonemodel.rrset import ZoneData
 
@@ -75,17 +75,17 @@ def _retry_s(soa: Soa) -> float:
 log = structlog.get_logger(__name__)
 
 
-def compile_axfr(apex: WireName, records: list[Record]) -> Zone:
-    """Compile a transferred zone, ignoring out-of-zone records. Raises InvalidZoneError."""
-    return compile_zone(_build_index(apex, records))
+def load_axfr(apex: WireName, records: list[Record]) -> Zone:
+    """Load a transferred zone, ignoring out-of-zone records. Raises InvalidZoneError."""
+    return Zone(_build_index(apex, records))
 
 
 def apply_ixfr(zone: Zone, diffs: list[ZoneDiff]) -> Zone:
     """Return a new version of a zone with the diffs applied. Raises DiffMismatchError or InvalidZoneError."""
     changes = diffs_to_changes(zone.index, diffs)
-    after = zone.index.with_changes(changes)
-    validate_changes(after, changes)
-    return recompile(zone, after, changes)
+    after = zone.with_changes(changes)
+    validate_changes(after.index, changes)
+    return after
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,13 +101,13 @@ def load_stored_zone(apex: WireName, storage: TransferStorage, catalog: Catalog)
     copy = storage.read_copy(apex)
     if copy is None:
         return None
-    index = (catalog.load_records(apex, copy.records) or compile_axfr(apex, copy.records)).index
+    index = (catalog.load_records(apex, copy.records) or load_axfr(apex, copy.records)).index
     if zone_fingerprint(index) != copy.fingerprint:
         raise ValueError("the stored zone does not match its fingerprint")
     diffs = _diffs_since_copy(storage.read_journal(apex), zone_serial(index), copy.fingerprint)
     if diffs:
         index = index.with_changes(diffs_to_changes(index, diffs))
-    return StoredZone(compile_zone(index), copy.refreshed_s)
+    return StoredZone(Zone(index), copy.refreshed_s)
 
 
 def _build_index(apex: WireName, records: list[Record]) -> ZoneIndex:
@@ -297,9 +297,9 @@ class Secondary:
             except ValueError as error:
                 log.warning("Cannot apply IXFR; falling back to AXFR.", zone=format_name(self.apex), reason=str(error))
                 result = await primary.fetch_axfr(self.apex)
-                zone = await self._compile_result(result)
+                zone = await self._load_result(result)
         else:
-            zone = await self._compile_result(result)
+            zone = await self._load_result(result)
         is_new = zone is not self._zone
         await self._serve(zone)
         if is_new:
@@ -312,7 +312,7 @@ class Secondary:
                 duration_s=round(time.monotonic() - started_s, 3),
             )
 
-    async def _compile_result(self, result: TransferResult) -> Zone:
+    async def _load_result(self, result: TransferResult) -> Zone:
         """Return the zone for an AXFR or up-to-date result."""
         if isinstance(result, UpToDate) and self._zone is not None:
             return self._zone
@@ -322,7 +322,7 @@ class Secondary:
 
     def _apply_axfr(self, records: list[Record]) -> Zone:
         catalog = self._context.catalog
-        zone = catalog.load_records(self.apex, records) or compile_axfr(self.apex, records)
+        zone = catalog.load_records(self.apex, records) or load_axfr(self.apex, records)
         catalog.prepare(zone)
         return zone
 

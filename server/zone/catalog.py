@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Sequence
 from operator import add
 from pathlib import Path
 
-from server.zone.compile import Zone
 from server.zone.index import parent
+from server.zone.version import Zone
 from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import WireName

@@ -101,9 +101,6 @@ class ZoneIndex(ABC):
     def has(self, name: WireName, type_: int) -> bool:
         return type_ in self.sets.get(name, NO_RRSETS)
 
-    def owners_of(self, type_: int) -> Iterator[WireName]:
-        return (owner for owner, sets in self.sets.items() if type_ in sets)
-
     def rrsets_at(self, name: WireName) -> RRsetsByType:
         return self.sets.get(name, NO_RRSETS)
 

@@ -14,10 +14,9 @@ from pathlib import Path
 from typing import Final
 
 from server.protocol.presentation import format_name, format_type
-from server.zone.compile import compile_zone
 from server.zone.index import WILDCARD_LABEL, ZoneIndex
 from server.zone.lookup import matching_rrsets, resolve
-from server.zone.validation import MAX_NSEC3_ITERATIONS, validate_zone
+from server.zone.validation import ALLOWED_WITH_CNAME, MAX_NSEC3_ITERATIONS, SINGLETON_TYPES, validate_zone
 from zonemodel import rdtype
 from zonemodel.name import WireName, is_within, wire_labels
 from zonemodel.rrset import MAX_ANSWER_OCTETS, RRset, ZoneData, answer_octets
@@ -124,8 +123,6 @@ def _build_rrset(records: list[ParsedRecord]) -> RRset:
     return RRset(first.owner, first.rdtype, min(record.ttl_s for record in records), tuple(rdatas.values()))
 
 
-_SINGLETON_TYPES: Final = (rdtype.SOA, rdtype.CNAME, rdtype.DNAME)
-_ALLOWED_WITH_CNAME: Final = frozenset({rdtype.CNAME, rdtype.RRSIG, rdtype.NSEC})
 _UNDEFINED_AT_WILDCARD: Final = frozenset({rdtype.NS, rdtype.DNAME, rdtype.DS})
 
 
@@ -145,14 +142,14 @@ def check_singleton_types(zone: ParsedZone) -> Iterator[Finding]:
     for (owner, rrtype), records in zone.sets.items():
         first = records[0]
         for other in records[1:]:
-            if rrtype in _SINGLETON_TYPES and other.canonical != first.canonical:
+            if rrtype in SINGLETON_TYPES and other.canonical != first.canonical:
                 problem = f"{format_name(owner)} has a second {format_type(rrtype)} record"
                 yield error(other.location, f"{problem}, but only one is allowed; the first is at {first.location}")
 
 
 def check_cname_exclusive(zone: ParsedZone) -> Iterator[Finding]:
     for (owner, rrtype), records in zone.sets.items():
-        others = sorted(zone.index.rrsets_at(owner).keys() - _ALLOWED_WITH_CNAME)
+        others = sorted(zone.index.rrsets_at(owner).keys() - ALLOWED_WITH_CNAME)
         if rrtype != rdtype.CNAME or not others:
             continue
         first = {other_type: zone.sets[owner, other_type][0] for other_type in others}
@@ -532,7 +529,7 @@ def check_zone_file(path: Path, origin: str | None) -> LintReport:
 def _check_loadable(path: Path, origin: str | None, zone_start: Location) -> Iterator[Finding]:
     """Load the file as the server would. Errors without a line number are reported at `zone_start`."""
     try:
-        compile_zone(validate_zone(read_zone_file(path, origin)))
+        validate_zone(read_zone_file(path, origin))
     except ZoneFileError as exc:
         yield error(Location(exc.file, exc.line), exc.message)
     except ValueError as exc:

@@ -23,8 +23,8 @@ from server.protocol.edns import OptionHandler
 from server.protocol.wire import Transport, read_rcode
 from server.transfer.message_reader import read_message
 from server.zone.catalog import Catalog
-from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
+from server.zone.version import Zone
 from tests.server import packets
 from tests.server.test_fuzz import assert_valid_response
 from zonemodel.zonefile.codec import read_zone_file
@@ -78,7 +78,7 @@ def build_matcher() -> Matcher:
     catalog = Catalog()
     catalog.complete = True
     for path in sorted((TEST_DIR / "zones").glob("*.zone")):
-        catalog.replace(compile_zone(ZoneIndex.from_zone(read_zone_file(path, None))))
+        catalog.replace(Zone(ZoneIndex.from_zone(read_zone_file(path, None))))
     return Matcher(catalog, AnswerPolicy(options=OptionHandler(nsid=b"name"), delegate=DecliningDelegate()))
 
 

@@ -13,9 +13,9 @@ import pytest
 from server.answer.matcher import Matcher
 from server.protocol.wire import Transport
 from server.zone.catalog import Catalog
-from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
+from server.zone.version import Zone
 from tests.effort import effort
 from tests.server.conftest import ZONES
 from zonemodel import rdtype
@@ -81,7 +81,7 @@ def damaged(path: Path, damage: Damage) -> ZoneData:
 def test_damaged_zone_gives_parsable_responses(path: Path, damage: Damage) -> None:
     zone = damaged(path, damage)
     catalog = Catalog()
-    catalog.replace(compile_zone(validate_zone(zone)))
+    catalog.replace(Zone(validate_zone(zone)))
     matcher = Matcher(catalog)
     names = [dns.name.from_wire(each, 0)[0] for each in ZoneIndex.from_zone(zone).children]
     names += [dns.name.Name((label, *each.labels)) for each in names for label in (b"absent", b"*")]
@@ -105,7 +105,7 @@ def test_nsec3_records_keep_signatures_when_apex_has_wildcard(kind: str) -> None
     zone = read_zone_file(ZONES / f"{kind}.signed.test.zone", None)
     star = RRset(WireName(b"\x01*" + zone.origin), rdtype.TXT, 60, (b"\x01*",))
     catalog = Catalog()
-    catalog.replace(compile_zone(validate_zone(ZoneData(zone.origin, (*zone.rrsets, star)))))
+    catalog.replace(Zone(validate_zone(ZoneData(zone.origin, (*zone.rrsets, star)))))
     query = dns.message.make_query(f"www.{kind}.signed.test.", "AAAA", want_dnssec=True)
     reply = Matcher(catalog).answer(query.to_wire(), "192.0.2.1", Transport.TCP)
     assert isinstance(reply, bytes)
@@ -117,7 +117,7 @@ def test_nsec3_records_keep_signatures_when_apex_has_wildcard(kind: str) -> None
 
 def replies(zone: ZoneData, names: Sequence[dns.name.Name]) -> list[bytes]:
     catalog = Catalog()
-    catalog.replace(compile_zone(validate_zone(zone)))
+    catalog.replace(Zone(validate_zone(zone)))
     matcher, found = Matcher(catalog), []
     for name in names:
         for kind in ("A", "DS", "TXT"):

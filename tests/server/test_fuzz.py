@@ -16,8 +16,8 @@ from server.answer.matcher import CachingMatcher, Matcher
 from server.answer.responder import META_TYPES
 from server.protocol.wire import Transport
 from server.zone.catalog import Catalog
-from server.zone.compile import compile_zone
 from server.zone.index import ZoneIndex
+from server.zone.version import Zone
 from tests.effort import effort
 from tests.server.conftest import ZONES
 from zonemodel.zonefile.codec import read_zone_file
@@ -38,7 +38,7 @@ def matcher() -> Matcher:
     catalog = Catalog()
     catalog.complete = True
     for path in sorted(Path(ZONES).glob("*.zone")):
-        catalog.replace(compile_zone(ZoneIndex.from_zone(read_zone_file(path, None))))
+        catalog.replace(Zone(ZoneIndex.from_zone(read_zone_file(path, None))))
     return CachingMatcher(catalog)
 
 

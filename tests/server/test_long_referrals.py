@@ -21,11 +21,11 @@ from server.listening.tcp import Connection
 from server.plane.factory import PURE_PYTHON_ENV
 from server.protocol.wire import DeferredReply, Transport
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.encode import AnswerEncoder, encode_reply
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.lookup import resolve
 from server.zone.validation import validate_zone
+from server.zone.version import Zone
 from tests.server.client import framed, read_framed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import AAAA, APEX, APEX_LABELS, CNAME, MX, NS, TXT, A, apex_ns, soa
@@ -59,7 +59,7 @@ def shared_target_zone(count: int, *more: RRset) -> ZoneData:
 
 
 def compile_python(data: ZoneData) -> Zone:
-    return compile_zone(validate_zone(data))
+    return Zone(validate_zone(data))
 
 
 def zone_data(servers: tuple[WireName, ...], sets: tuple[RRset, ...]) -> ZoneData:
@@ -84,7 +84,7 @@ def referral(zone: Zone, limit: int) -> dns.message.Message:
 def test_wildcard_provides_glue_for_many_name_servers() -> None:
     wild = addresses(from_labels([b"*", *APEX_LABELS]), 300)
     servers = tuple(sorted(from_labels([b"ns%d" % number, *APEX_LABELS]) for number in range(300)))
-    zone = compile_zone(validate_zone(zone_data(servers, (wild,))))
+    zone = Zone(validate_zone(zone_data(servers, (wild,))))
     found = referral(zone, MAX_MESSAGE_BYTES)
     assert not found.flags & dns.flags.TC
     assert len(found.authority[0]) == len(servers)
@@ -93,7 +93,7 @@ def test_wildcard_provides_glue_for_many_name_servers() -> None:
 
 def test_oversized_required_glue_sets_tc() -> None:
     sets = tuple(addresses(from_labels([b"ns%d" % number, b"cut", *APEX_LABELS]), 4000) for number in range(17))
-    zone = compile_zone(validate_zone(zone_data(tuple(each.owner for each in sets), sets)))
+    zone = Zone(validate_zone(zone_data(tuple(each.owner for each in sets), sets)))
     assert referral(zone, MAX_MESSAGE_BYTES).flags & dns.flags.TC
 
 
@@ -193,7 +193,7 @@ def test_large_cname_target_is_served_correctly_across_updates(tmp_path: Path) -
         for count in (4001, 2, 4000):
             catalog, changes = server.server.catalog, ZoneChanges((addresses(BIG, count),))
             zone = catalog.zones[APEX]
-            later = recompile(zone, zone.index.with_changes(changes), changes)
+            later = zone.with_changes(changes)
             server.read(partial(catalog.replace, later))
             assert_served(server, count)
         master_file(tmp_path, 3000)

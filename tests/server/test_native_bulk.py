@@ -1,4 +1,4 @@
-"""Differential tests: native bulk loading either matches the Python compiler or falls back to it."""
+"""Differential tests: native bulk loading either matches the Python loader or falls back to it."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ from server.plane.factory import has_native
 from server.sources.files import read_zone
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader, parse_line
 from server.transfer.record import soa_record, zone_records
-from server.transfer.secondary import compile_axfr
-from server.zone.compile import Zone, compile_zone, recompile
+from server.transfer.secondary import load_axfr
 from server.zone.index import ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_zone
+from server.zone.version import Zone
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
@@ -115,7 +115,7 @@ def load_in_python(path: Path) -> Zone | None:
     """Load the zone in Python. Return None on any error or warning."""
     try:
         data = read_zone_file(path, None)
-        return None if data.warnings else compile_zone(validate_zone(data))
+        return None if data.warnings else Zone(validate_zone(data))
     except (ZoneFileError, InvalidZoneError, ValueError):
         return None
 
@@ -207,14 +207,14 @@ def test_bulk_loaded_zone_matches_python_after_edits(tmp_path: Path, zone: ZoneD
     if native is None:
         return
     zone = parse_zone_text(path.read_text(), None, "zone")
-    python = compile_zone(ZoneIndex.from_zone(zone))
+    python = Zone(ZoneIndex.from_zone(zone))
     for edit in edits:
         updated = zone_strategy.apply_edit(zone, edit)
         if updated is None:
             continue
         changes = zone_strategy.changes_between(zone, updated)
-        native = recompile(native, native.index.with_changes(changes), changes)
-        python = recompile(python, python.index.with_changes(changes), changes)
+        native = native.with_changes(changes)
+        python = python.with_changes(changes)
         zone = updated
         assert_same_zone(native, python)
 
@@ -275,7 +275,7 @@ def test_bulk_load_matches_python_for_random_snapshots(record_sets: list[dict[st
         header, "", {"one": PageLines.from_lines(lines[::2]), "two": PageLines.from_lines(lines[1::2])}
     )
     try:
-        expected = compile_zone(validate_zone(content.zone_data()))
+        expected = Zone(validate_zone(content.zone_data()))
     except ValueError:
         expected = None
     try:
@@ -331,16 +331,16 @@ def test_delegations_cnames_and_wildcards_compile_as_in_python(
     native = bulk_load_file(path, None)
     assert native is not None
     zone = parse_zone_text(path.read_text(), None, "zone")
-    python = compile_zone(ZoneIndex.from_zone(zone))
+    python = Zone(ZoneIndex.from_zone(zone))
     assert_same_zone(native, python)
     for edit in edits:
         updated = zone_strategy.apply_edit(zone, edit)
         if updated is None:
             continue
         changes = zone_strategy.changes_between(zone, updated)
-        native = recompile(native, native.index.with_changes(changes), changes)
+        native = native.with_changes(changes)
         zone = updated
-        assert_same_zone(native, compile_zone(ZoneIndex.from_zone(zone)))
+        assert_same_zone(native, Zone(ZoneIndex.from_zone(zone)))
 
 
 def test_typical_zone_loads_natively(tmp_path: Path) -> None:
@@ -363,7 +363,7 @@ def test_bulk_load_matches_python_for_shuffled_axfr_records(zone: ZoneData, orde
     order.shuffle(records)
     actual = bulk_load_records(zone.origin, records)
     assert actual is not None
-    assert_same_zone(actual, compile_axfr(zone.origin, records))
+    assert_same_zone(actual, load_axfr(zone.origin, records))
 
 
 def test_bulk_load_falls_back_on_invalid_records() -> None:
@@ -395,9 +395,9 @@ def test_bulk_loaded_and_python_compiled_zones_give_same_responses(
     for edit in edits:
         if (updated := zone_strategy.apply_edit(zone, edit)) is not None:
             changes = zone_strategy.changes_between(zone, updated)
-            actual, zone = recompile(actual, actual.index.with_changes(changes), changes), updated
+            actual, zone = actual.with_changes(changes), updated
     native.replace(actual)
-    reference.replace(compile_zone(ZoneIndex.from_zone(zone)))
+    reference.replace(Zone(ZoneIndex.from_zone(zone)))
     for name in zone_strategy.names_around(zone):
         if len(name) > 255:
             continue

@@ -21,9 +21,9 @@ from server.protocol.cookie import ServerCookies
 from server.protocol.edns import OptionHandler
 from server.protocol.wire import NOTIFY, UPDATE, DeferredReply, Reply, Transport
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError
+from server.zone.version import Zone
 from tests.effort import effort
 from tests.server import zone_strategy
 from tests.server.conftest import ZONES
@@ -116,9 +116,7 @@ def make_query(name: bytes, qtype: int, opt: bytes = b"", flags: bytes = b"\x01\
 
 
 def fixture_zones() -> list[Zone]:
-    return [
-        compile_zone(ZoneIndex.from_zone(read_zone_file(path, None))) for path in sorted(Path(ZONES).glob("*.zone"))
-    ]
+    return [Zone(ZoneIndex.from_zone(read_zone_file(path, None))) for path in sorted(Path(ZONES).glob("*.zone"))]
 
 
 @pytest.fixture(scope="module")
@@ -211,7 +209,7 @@ def test_fuzz_matchers_agree_on_random_packets(loaded_pair: MatcherPair, packet:
 @given(zone_strategy.zones, st.sampled_from(OPTS), st.booleans(), st.sampled_from([60, 200, 512, 1232, 65535]))
 def test_matchers_agree_on_random_zones(zone: ZoneData, opt: bytes, complete: bool, payload_bytes: int) -> None:
     pair = MatcherPair(payload_bytes)
-    pair.replace(compile_zone(ZoneIndex.from_zone(zone)))
+    pair.replace(Zone(ZoneIndex.from_zone(zone)))
     if complete:
         pair.complete()
     for name in (*zone_strategy.names_around(zone), zone_strategy.OUTSIDE, b"\0"):
@@ -224,7 +222,7 @@ def test_matchers_agree_on_random_zones(zone: ZoneData, opt: bytes, complete: bo
 def test_matchers_agree_after_incremental_updates(zone: ZoneData, edits: list[RRset]) -> None:
     pair = MatcherPair()
     pair.complete()
-    served = compile_zone(ZoneIndex.from_zone(zone))
+    served = Zone(ZoneIndex.from_zone(zone))
     pair.replace(served)
     for edit in edits:
         updated = zone_strategy.apply_edit(zone, edit)
@@ -282,12 +280,10 @@ def test_matchers_agree_on_returned_cookie_and_after_secret_rotation() -> None:
 
 def test_zone_is_fully_loaded_when_patch_base_is_not_served() -> None:
     pair = MatcherPair()
-    first = compile_zone(
-        ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
-    )
+    first = Zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
     owner = from_labels([b"www", *zone_strategy.APEX_LABELS])
     added = ZoneChanges((RRset(owner, 1, 60, (b"\x0a\0\0\1",)),))
-    second = recompile(first, first.index.with_changes(added), added)
+    second = first.with_changes(added)
     pair.replace(second)
     pair.assert_same_response(make_query(owner, 1))
     assert pair.native.native.answer(make_query(owner, 1), CLIENT, False) is not None
@@ -296,9 +292,7 @@ def test_zone_is_fully_loaded_when_patch_base_is_not_served() -> None:
 def test_matchers_agree_on_unavailable_and_removed_zones() -> None:
     pair = MatcherPair()
     pair.complete()
-    zone = compile_zone(
-        ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns())))
-    )
+    zone = Zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
     packet = make_query(zone_strategy.APEX, 6, OPTS[1])
     for catalog in (pair.python, pair.native):
         catalog.mark_unavailable(zone_strategy.APEX)
@@ -315,7 +309,7 @@ def test_native_query_counts_match_python() -> None:
     pair = MatcherPair()
     pair.complete()
     pair.replace(
-        compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
+        Zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))))
     )
     for name in (zone_strategy.APEX, zone_strategy.OUTSIDE):
         for qtype in (*COUNTED_TYPES, 256, 258, 65280):
@@ -348,7 +342,7 @@ def computed_zone() -> Zone:
         RRset(name(b"cut"), zone_strategy.NS, 60, servers),
         *(hosts(server, 1) for server in servers),
     )
-    return compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
+    return Zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
 
 
 @pytest.mark.parametrize(
@@ -372,7 +366,7 @@ def make_zone(*labels: bytes) -> Zone:
     names = (labels, *([b"host%d" % number] for number in range(10)))
     hosts = (RRset(from_labels([*name, *zone_strategy.APEX_LABELS]), 1, 60, (b"\x0a\0\0\1",)) for name in names)
     sets = (zone_strategy.soa(len(labels)), zone_strategy.apex_ns(), *hosts)
-    return compile_zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
+    return Zone(ZoneIndex.from_zone(ZoneData(zone_strategy.APEX, sets)))
 
 
 def test_rejected_update_keeps_previous_version() -> None:
@@ -404,7 +398,7 @@ def test_every_native_method_catches_panics() -> None:
 def test_old_zone_versions_are_freed() -> None:
     pair = MatcherPair()
     data = ZoneData(zone_strategy.APEX, (zone_strategy.soa(1), zone_strategy.apex_ns()))
-    zones = [compile_zone(ZoneIndex.from_zone(data)) for _ in range(2)]
+    zones = [Zone(ZoneIndex.from_zone(data)) for _ in range(2)]
     before_kb = _resident_kb()
     for number in range(1_000_000):
         pair.replace(zones[number % 2])

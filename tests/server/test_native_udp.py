@@ -18,8 +18,8 @@ from server.listening.proxy import SIGNATURE
 from server.listening.udp import BATCH_SIZE, UdpListener
 from server.plane.factory import PURE_PYTHON_ENV, has_native
 from server.protocol.address import LOOPBACK
-from server.zone.compile import compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.version import Zone
 from tests.server.process import ROOT
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from tests.server.zone_strategy import APEX, APEX_LABELS, apex_ns, soa
@@ -60,7 +60,7 @@ def address(number: int) -> RRset:
 def test_response_never_mixes_zone_versions() -> None:
     """The TTL and the address both encode the version, so they must agree in every response."""
     with run_in_thread(config(zone_files=())) as server:
-        zone = compile_zone(ZoneIndex.from_zone(version(1)))
+        zone = Zone(ZoneIndex.from_zone(version(1)))
         server.read(lambda: server.server.catalog.replace(zone))
         ended = threading.Event()
         seen: list[set[str]] = []
@@ -78,7 +78,7 @@ def test_response_never_mixes_zone_versions() -> None:
             client.start()
         for number in range(2, 200):
             changes = ZoneChanges((soa(number), address(number)))
-            zone = recompile(zone, zone.index.with_changes(changes), changes)
+            zone = zone.with_changes(changes)
             server.read(lambda zone=zone: server.server.catalog.replace(zone))  # type: ignore[misc]  # The default binds `zone`.
         ended.set()
         for client in clients:

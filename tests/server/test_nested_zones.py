@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from server.zone.compile import compile_zone, recompile
 from server.zone.index import ZoneChanges
 from server.zone.validation import validate_zone
+from server.zone.version import Zone
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from zonemodel.name import to_wire
 from zonemodel.rrset import RRset
@@ -47,7 +47,7 @@ CROSS_ZONE_NAMES = [
 
 
 def serve(server: ThreadedServer, text: str) -> None:
-    zone = compile_zone(validate_zone(parse_zone_text(text, None, "zone")))
+    zone = Zone(validate_zone(parse_zone_text(text, None, "zone")))
     server.read(lambda: server.server.catalog.replace(zone))
 
 
@@ -104,13 +104,13 @@ def lookup_udp(server: ThreadedServer, name: str) -> tuple[int, list[str]]:
 
 
 def test_cname_chain_still_stops_after_outer_zone_update(server: ThreadedServer) -> None:
-    first = compile_zone(validate_zone(parse_zone_text(OUTER, None, "zone")))
+    first = Zone(validate_zone(parse_zone_text(OUTER, None, "zone")))
     server.read(lambda: server.server.catalog.replace(first))
     serve(server, INNER)
     more = RRset(to_wire("more.outer.test"), 5, 300, (to_wire("www.inner.outer.test"),))
     shadowed = RRset(to_wire("www.inner.outer.test"), 1, 300, (b"\xc0\x00\x02\x09",))
     changes = ZoneChanges((more, shadowed))
-    later = recompile(first, first.index.with_changes(changes), changes)
+    later = first.with_changes(changes)
     server.read(lambda: server.server.catalog.replace(later))
     assert_chains_stop_at_inner_zone(server)
     assert lookup(server, "more.outer.test.") == ["0", "www.inner.outer.test."]

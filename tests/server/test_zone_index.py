@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from server.answer.matcher import CachingMatcher, Matcher
 from server.protocol.wire import Reply
 from server.zone.catalog import Catalog
-from server.zone.compile import compile_zone, recompile
 from server.zone.index import ZoneIndex
+from server.zone.version import Zone
 from tests.effort import effort
 from tests.server import zone_strategy
 from zonemodel.rrset import RRset, ZoneData
@@ -41,7 +41,7 @@ def content(reply: Reply) -> tuple[object, ...]:
 @given(zone_strategy.zones, st.data())
 def test_lookup_is_case_insensitive(zone: ZoneData, data: st.DataObject) -> None:
     catalog = Catalog()
-    catalog.replace(compile_zone(ZoneIndex.from_zone(zone)))
+    catalog.replace(Zone(ZoneIndex.from_zone(zone)))
     matcher = Matcher(catalog)
     name = data.draw(st.sampled_from(zone_strategy.names_around(zone)))
     rdtype = data.draw(st.sampled_from(zone_strategy.TYPES))
@@ -53,11 +53,11 @@ def test_lookup_is_case_insensitive(zone: ZoneData, data: st.DataObject) -> None
 @settings(deadline=None)
 @given(st.lists(zone_strategy.zones, min_size=2, max_size=4))
 def test_incremental_compile_matches_full_compile(versions: list[ZoneData]) -> None:
-    zone = compile_zone(ZoneIndex.from_zone(versions[0]))
+    zone = Zone(ZoneIndex.from_zone(versions[0]))
     for before, after in itertools.pairwise(versions):
         changes = zone_strategy.changes_between(before, after)
-        zone = recompile(zone, zone.index.with_changes(changes), changes)
-        expected = compile_zone(ZoneIndex.from_zone(after))
+        zone = zone.with_changes(changes)
+        expected = Zone(ZoneIndex.from_zone(after))
         assert zone.index == expected.index
 
 
@@ -65,15 +65,15 @@ def test_incremental_compile_matches_full_compile(versions: list[ZoneData]) -> N
 @given(zone_strategy.zones, st.lists(zone_strategy.rrsets(), min_size=1, max_size=6))
 def test_successive_rrset_edits_match_full_compile(zone: ZoneData, edits: list[RRset]) -> None:
     """Each edit adds or removes one RRset. Edits that would make the zone invalid are skipped."""
-    version, compiled = zone, compile_zone(ZoneIndex.from_zone(zone))
+    version, compiled = zone, Zone(ZoneIndex.from_zone(zone))
     for edit in edits:
         later = zone_strategy.apply_edit(version, edit)
         if later is None:
             continue
         changes = zone_strategy.changes_between(version, later)
-        compiled = recompile(compiled, compiled.index.with_changes(changes), changes)
+        compiled = compiled.with_changes(changes)
         version = later
-        assert compiled.index == compile_zone(ZoneIndex.from_zone(version)).index
+        assert compiled.index == Zone(ZoneIndex.from_zone(version)).index
 
 
 @settings(deadline=None, max_examples=effort(15, full=200))
@@ -83,7 +83,7 @@ def test_cache_does_not_change_responses_or_counts(versions: list[ZoneData], rdt
     cached, reference = CachingMatcher(catalogs[0]), Matcher(catalogs[1])
     for zone in versions:
         for catalog in catalogs:
-            catalog.replace(compile_zone(ZoneIndex.from_zone(zone)))
+            catalog.replace(Zone(ZoneIndex.from_zone(zone)))
         names = [*zone_strategy.names_around(zone), b"\2ns" + zone.origin, b"\2xx" + zone.origin]
         for name, qtype in itertools.product([*names, *map(bytes.upper, names)], {1, rdtype}):
             assert cached.answer(query(name, qtype), CLIENT) == reference.answer(query(name, qtype), CLIENT)

@@ -15,7 +15,6 @@ import dns.rdatatype
 import pytest
 
 from server.config import ZoneFile
-from server.zone.compile import recompile
 from server.zone.index import ZoneChanges
 from tests.effort import effort
 from tests.server.client import DnsClient
@@ -146,4 +145,4 @@ def replace(server: ThreadedServer, apex: object, version: int) -> None:
     zone = next(zone for origin, zone in catalog.zones.items() if origin == apex)
     new: tuple[RRset, ...] = parse_zone_text(text(version), None, "swap").rrsets
     changes = ZoneChanges(tuple(rrset for rrset in new if zone.index.rrsets_at(rrset.owner).get(rrset.rdtype) != rrset))
-    catalog.replace(recompile(zone, zone.index.with_changes(changes), changes))
+    catalog.replace(zone.with_changes(changes))

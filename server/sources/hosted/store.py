@@ -1,4 +1,4 @@
-"""Compilation of snapshots into the catalog, incrementally where possible."""
+"""Loading of snapshots into the catalog, incrementally where possible."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from server.sources.hosted.content import (
     same_synthesized_rrsets,
 )
 from server.zone.catalog import Catalog
-from server.zone.compile import Zone, compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
+from server.zone.version import Zone
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset
 
@@ -31,7 +31,7 @@ _MAX_INLINE_LINES: Final = 300
 
 @dataclass(frozen=True, slots=True)
 class ServedSnapshot:
-    """The snapshot served for a domain, with its HostedZone key and compiled zone."""
+    """The snapshot served for a domain, with its HostedZone key and zone."""
 
     key: ObjectKey
     content: SnapshotContent
@@ -67,7 +67,7 @@ class SnapshotStore:
     async def replace(self, key: ObjectKey, content: SnapshotContent) -> None:
         """Serve a snapshot, replacing any previous one for the same domain or HostedZone.
 
-        Raises InvalidZoneError, and changes nothing, if the snapshot is invalid or cannot be compiled.
+        Raises InvalidZoneError, and changes nothing, if the snapshot is invalid or cannot be loaded.
         """
         domain = content.header.domain
         previous = self._by_domain.get(domain)
@@ -96,11 +96,11 @@ class SnapshotStore:
             del self._by_domain[domain], self._domains[key]
 
     async def _build_zone(self, previous: ServedSnapshot | None, content: SnapshotContent) -> Zone:
-        """Compile a snapshot, reusing the previous version if possible. Raises ValueError if it is invalid."""
+        """Load a snapshot, reusing the previous version if possible. Raises ValueError if it is invalid."""
         if previous is None or not same_synthesized_rrsets(previous.content.header, content.header):
             if sum(len(lines) for lines in content.pages.values()) <= _MAX_INLINE_LINES:
-                return self._compile_full(content)
-            return await asyncio.to_thread(self._compile_full, content)
+                return self._load_full(content)
+            return await asyncio.to_thread(self._load_full, content)
         if previous.content.digest == content.digest and previous.content.header == content.header:
             return previous.zone
         diff = diff_lines(previous.content, content)
@@ -108,10 +108,10 @@ class SnapshotStore:
             changed = await asyncio.to_thread(_apply_diff, previous.zone, content.header, diff)
         else:
             changed = _apply_diff(previous.zone, content.header, diff)
-        return recompile(previous.zone, *changed)
+        return previous.zone.next_version(*changed)
 
-    def _compile_full(self, content: SnapshotContent) -> Zone:
-        """Compile a full zone, using native code if it is available."""
+    def _load_full(self, content: SnapshotContent) -> Zone:
+        """Load a full zone, using native code if it is available."""
         domain = content.header.domain
         synthesized = content.header.rrsets().values()
         zone = self._catalog.load_snapshot(
@@ -119,7 +119,7 @@ class SnapshotStore:
             synthesized,
             (page.text for page in content.pages.values()),
             lambda line: content.header.with_soa_signatures(parse_line(line, domain)),
-        ) or compile_zone(validate_zone(content.zone_data()))
+        ) or Zone(validate_zone(content.zone_data()))
         self._catalog.prepare(zone)
         return zone
 

@@ -21,8 +21,8 @@ from server.config import ServerConfig
 from server.transfer.config import Peer, SecondaryConfig, TransferConfig
 from server.transfer.message_reader import read_message
 from server.transfer.record import Record
-from server.zone.compile import Zone, compile_zone
 from server.zone.validation import validate_zone
+from server.zone.version import Zone
 from tests.server.async_server import ANY_PORT, run_server
 from tests.server.process import free_port
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
@@ -48,7 +48,7 @@ def version(serial: int) -> Zone:
         RRset(to_wire(f"h{number}.{ZONE}"), rdtype.A, 300, ((serial << 20 | number).to_bytes(4, "big"),))
         for number in range(COUNT)
     )
-    return compile_zone(validate_zone(ZoneData(apex, tuple(sets))))
+    return Zone(validate_zone(ZoneData(apex, tuple(sets))))
 
 
 @pytest.fixture(scope="module")

@@ -13,9 +13,9 @@ from server.plane.factory import has_native
 from server.transfer.message_reader import read_message
 from server.transfer.message_writer import TransferEncoder, pack
 from server.transfer.record import Record, zone_records
-from server.zone.compile import compile_zone, recompile
 from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import validate_zone
+from server.zone.version import Zone
 from tests.server.zone_strategy import APEX, zones
 from zonemodel.name import WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
@@ -107,14 +107,10 @@ def test_transfer_includes_changes_made_after_native_load(tmp_path: Path) -> Non
         (RRset(changed, 1, 77, (b"\x01\x02\x03\x04",)), RRset(new, 1, 78, (b"\x01\x02\x03\x05",))),
         tuple((gone, type_) for type_ in before.index.sets[gone]),
     )
-    after = recompile(before, before.index.with_changes(changes), changes)
+    after = before.with_changes(changes)
     records = read(NATIVE.encode_zone(after.index, HEAD, b"", b""))
     assert sorted(records[1:-1]) == sorted(zone_records(after.index))
     assert {record.ttl_s for record in records if record.owner in {new, changed} and record.rdtype == 1} == {77, 78}
     assert gone not in {record.owner for record in records}
     was = read(NATIVE.encode_zone(before.index, HEAD, b"", b""))
-    assert (
-        sorted(was[1:-1])
-        == sorted(zone_records(before.index))
-        == sorted(zone_records(compile_zone(before.index).index))
-    )
+    assert sorted(was[1:-1]) == sorted(zone_records(before.index)) == sorted(zone_records(Zone(before.index).index))

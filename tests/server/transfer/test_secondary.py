@@ -33,9 +33,9 @@ from server.transfer.journal import TransferStorage
 from server.transfer.quota import TransferQuota
 from server.transfer.record import Soa
 from server.transfer.secondary import apply_ixfr, time_to_expiry_s
-from server.zone.compile import Zone, recompile
 from server.zone.index import ZoneChanges
 from server.zone.validation import InvalidZoneError
+from server.zone.version import Zone
 from tests.server.async_server import ANY_PORT, query_rdata, run_server, wait_for_answer, wait_until
 from tests.server.process import free_port
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME
@@ -304,7 +304,7 @@ async def test_shutdown_persists_latest_served_version(tmp_path: Path) -> None:
             rdatas=(data_before[:-20] + bytes((0, 0, 0, 9)) + data_before[-16:],),
         )
         changes = ZoneChanges((later, RRset(to_wire("late.edit.test"), rdtype.A, 60, (b"\xc0\0\2\x09",))))
-        server.catalog.replace(recompile(before, before.index.with_changes(changes), changes))
+        server.catalog.replace(before.with_changes(changes))
     async with run_server(config(tmp_path, primary.port)) as server:
         assert await query_rdata(server, "late.edit.test") == ["192.0.2.9"]
 

@@ -27,12 +27,10 @@ class Zone:
     delta: ZoneDelta | None = None
     version: object = field(default_factory=object)
 
+    def with_changes(self, changes: ZoneChanges) -> Zone:
+        """Return the next version of the zone, without validating it."""
+        return self.next_version(self.index.with_changes(changes), changes)
 
-def compile_zone(index: ZoneIndex) -> Zone:
-    """Return the first version of a validated zone."""
-    return Zone(index)
-
-
-def recompile(zone: Zone, index: ZoneIndex, changes: ZoneChanges) -> Zone:
-    """Return the next version of a zone, whose `index` is the result of `changes`."""
-    return Zone(index, ZoneDelta(zone.version, frozenset(changes.owners)))
+    def next_version(self, index: ZoneIndex, changes: ZoneChanges) -> Zone:
+        """Return the next version of the zone, whose `index` is the result of `changes`."""
+        return Zone(index, ZoneDelta(self.version, frozenset(changes.owners)))
