@@ -13,15 +13,7 @@ import dns.exception
 import dns.zonefile
 import typer
 
-from cli.api.connection import (
-    AllNamespacesOption,
-    CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    connect,
-    run_with_client,
-)
+from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.backup import dnssec_status
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.key import find_zone
@@ -58,11 +50,11 @@ def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="dnssec", help="Sign zones and manage their keys.", no_args_is_help=True)
     commands.command("enable")(with_option_groups(enable_command))
     commands.command("disable")(with_option_groups(disable_command))
-    commands.command("status")(status_command)
-    commands.command("rollover")(rollover_command)
-    commands.command("import")(import_command)
-    commands.command("reset")(reset_command)
-    commands.command("confirm-no-ds")(confirm_command)
+    commands.command("status")(with_option_groups(status_command))
+    commands.command("rollover")(with_option_groups(rollover_command))
+    commands.command("import")(with_option_groups(import_command))
+    commands.command("reset")(with_option_groups(reset_command))
+    commands.command("confirm-no-ds")(with_option_groups(confirm_command))
     app.add_typer(commands)
 
 
@@ -70,9 +62,8 @@ def status_command(
     zone: Annotated[str | None, ZONE_ARGUMENT] = None,
     all_namespaces: AllNamespacesOption = False,
     output: OutputFormatOption = OutputFormat.TABLE,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Show the DS records, keys and next action of one or all signed Zones.
 
@@ -80,10 +71,10 @@ def status_command(
     """
     if zone and all_namespaces:
         raise typer.BadParameter("cannot be combined with ZONE", param_hint="--all-namespaces")
-    connection = connect(kubeconfig, context)
+    connection = flags.connect(all_namespaces=all_namespaces)
 
     async def show(client: Client) -> int:
-        scope = "" if all_namespaces else namespace or connection.namespace
+        scope = connection.namespace
         zones = [await _get_signed(client, zone, scope)] if zone else (await client.list(ZONES, namespace=scope)).items
         found = [
             {"zone": str(ObjectKey.parse(each)), "domainName": each["spec"]["domainName"], **status}
@@ -116,15 +107,14 @@ def rollover_command(
     role: Annotated[
         Role, typer.Option("--key", case_sensitive=False, help="Key to replace. A KSK needs a new DS record.")
     ] = Role.ZSK,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Start a key rollover ahead of schedule. The zone stays valid throughout."""
-    connection = connect(kubeconfig, context)
+    connection = flags.connect()
 
     async def start(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
+        status = dnssec_status(await _get_signed(client, zone, connection.namespace))
         keys = [key for key in status["keys"] if key["role"] == role]
         if status["phase"] in ("Disabling", "Error") or any(key["state"] in ("Published", "Retired") for key in keys):
             raise CommandError(
@@ -137,17 +127,12 @@ def rollover_command(
     run_with_client(connection, start)
 
 
-def reset_command(
-    zone: Annotated[str, ZONE_ARGUMENT],
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
-) -> None:
+def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
     """Give up lost keys. The zone gets new ones after the parent's DS records are removed and have expired."""
-    connection = connect(kubeconfig, context)
+    connection = flags.connect()
 
     async def reset(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
+        status = dnssec_status(await _get_signed(client, zone, connection.namespace))
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             raise CommandError(f"Zone {zone} has not lost its keys; to replace them, use `dns-api dnssec rollover`")
         await _mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
@@ -157,20 +142,15 @@ def reset_command(
     run_with_client(connection, reset)
 
 
-def confirm_command(
-    zone: Annotated[str, ZONE_ARGUMENT],
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
-) -> None:
+def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
     """Let `disable` or `reset` finish when the parent cannot be queried.
 
     Run this only if no DS record, cached or published, and no resolver's trust anchor refers to the zone's keys.
     """
-    connection = connect(kubeconfig, context)
+    connection = flags.connect()
 
     async def confirm(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, namespace or connection.namespace))
+        status = dnssec_status(await _get_signed(client, zone, connection.namespace))
         if status["phase"] != "Disabling" and "confirm-no-ds" not in status["nextAction"]:
             raise CommandError(f"Zone {zone} is in phase {status['phase']}; run `dns-api dnssec disable {zone}` first")
         await _mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
@@ -213,13 +193,12 @@ def import_command(
     key_namespace: Annotated[
         str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")
     ] = DNSSEC_NAMESPACE,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Import all current keys of one zone in BIND format, before you enable DNSSEC. --namespace is that of the Zone."""
-    connection = connect(kubeconfig, context)
-    zone_namespace = namespace or connection.namespace
+    connection = flags.connect()
+    zone_namespace = connection.namespace
 
     async def store(client: Client) -> int:
         stems = dict.fromkeys(re.sub(r"\.(key|private|state|ds)$", "", str(file)) for file in files)

@@ -11,18 +11,10 @@ from typing import Annotated, Any
 import typer
 import yaml
 
-from cli.api.connection import (
-    AllNamespacesOption,
-    CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    connect,
-    run_with_client,
-)
+from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.api.installation import find_up_address
 from cli.backup import SERVICES
-from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects
+from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects, with_option_groups
 from cli.record.store import get_zone
 from cli.record.values import parse_name
 from cli.table import TableWriter
@@ -46,9 +38,9 @@ class KeyFormat(StrEnum):
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="key", help="Manage keys for dynamic updates (RFC 2136).", no_args_is_help=True)
-    commands.command("create")(create_command)
-    commands.command("list")(list_command)
-    commands.command("delete")(delete_command)
+    commands.command("create")(with_option_groups(create_command))
+    commands.command("list")(with_option_groups(list_command))
+    commands.command("delete")(with_option_groups(delete_command))
     app.add_typer(commands)
 
 
@@ -76,9 +68,8 @@ def create_command(
             metavar="HOST:PORT", help="DNS address for --format. Default: `dns-api up` or the gateway's Service."
         ),
     ] = None,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Create an UpdateKey and its Secret, and print the client's configuration."""
     if acme and types:
@@ -86,8 +77,8 @@ def create_command(
     if server and output is KeyFormat.NSUPDATE:
         raise typer.BadParameter("requires --format, because a key file has no address", param_hint="--server")
     address = parse_address(server, "--server") if server else None
-    connection = connect(kubeconfig, context)
-    key = ObjectKey(namespace or connection.namespace, name)
+    connection = flags.connect()
+    key = ObjectKey(connection.namespace, name)
     if error := validate_host_name(tsig_name(key)):
         raise typer.BadParameter(f"the key name {tsig_name(key)} {error}", param_hint="NAME")
     if acme:
@@ -113,16 +104,15 @@ def create_command(
 def list_command(
     output: OutputFormatOption = OutputFormat.TABLE,
     all_namespaces: AllNamespacesOption = False,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """List UpdateKeys and what they allow."""
-    connection = connect(kubeconfig, context)
+    connection = flags.connect(all_namespaces=all_namespaces)
 
     async def show(client: Client) -> int:
         rows: list[tuple[str, ...]] = [("NAME", "TSIG NAME", "ZONE", "NAMES", "TYPES", "STATUS")]
-        listing = await client.list(UPDATE_KEYS, namespace="" if all_namespaces else namespace or connection.namespace)
+        listing = await client.list(UPDATE_KEYS, namespace=connection.namespace)
         if output is not OutputFormat.TABLE:
             print_objects(listing.items, output)
             return 0
@@ -138,15 +128,10 @@ def list_command(
     run_with_client(connection, show)
 
 
-def delete_command(
-    name: NameArgument,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
-) -> None:
+def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
     """Revoke a key, and delete its Secret if `key create` made it. Its records are kept."""
-    connection = connect(kubeconfig, context)
-    target = namespace or connection.namespace
+    connection = flags.connect()
+    target = connection.namespace
 
     async def delete(client: Client) -> int:
         key = parse_update_key(await client.get(UPDATE_KEYS, namespace=target, name=name))

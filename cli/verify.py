@@ -10,9 +10,9 @@ from typing import Annotated, Any, Final
 import dns.rdatatype
 import typer
 
-from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.api.connection import CommandError, ConnectionFlags, run_with_client
 from cli.api.installation import installed_name
-from cli.flags import OutputFormat, OutputFormatOption, print_data
+from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.table import TableWriter
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ENDPOINT_SLICES, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -205,7 +205,7 @@ class VerifyRequest:
 
 
 def register(app: typer.Typer) -> None:
-    app.command("verify")(verify_command)
+    app.command("verify")(with_option_groups(verify_command))
 
 
 def verify_command(
@@ -223,10 +223,9 @@ def verify_command(
     timeout: Annotated[int, typer.Option(min=1, max=30, help="Timeout for each query, in seconds.")] = 5,
     differences: Annotated[bool, typer.Option("--differences", "-d", help="Show only mismatches.")] = False,
     output: OutputFormatOption = OutputFormat.TABLE,
-    namespace: NamespaceOption = None,
     system_namespace: SystemNamespaceOption = "dns-api-system",
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Query a Zone's name servers for every RecordSet and compare the answers with the spec.
 
@@ -239,9 +238,9 @@ def verify_command(
     resolvers = [parse_server_option(each, "--resolver") for each in resolver or ()]
     if names := [str(each) for each in resolvers if isinstance(each, ServerName)]:
         raise typer.BadParameter(f"must be an IP address, got {names[0]!r}", param_hint="--resolver")
-    connection = connect(kubeconfig, context)
+    connection = flags.connect()
     addresses = tuple(each for each in resolvers if isinstance(each, Address))
-    request = VerifyRequest(zone, namespace or connection.namespace, servers, addresses, timeout, system_namespace)
+    request = VerifyRequest(zone, connection.namespace, servers, addresses, timeout, system_namespace)
 
     async def work(client: Client) -> int:
         comparison = await verify_zone(client, request)

@@ -13,16 +13,8 @@ import orjson
 import typer
 import yaml
 
-from cli.api.connection import (
-    AllNamespacesOption,
-    CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    connect,
-    run_with_client,
-)
-from cli.flags import OutputFormat, OutputFormatOption, print_objects
+from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
+from cli.flags import OutputFormat, OutputFormatOption, print_objects, with_option_groups
 from cli.table import TableWriter
 from controllers.api.condition import Condition, find_condition
 from controllers.api.group import DESCRIPTION
@@ -66,42 +58,38 @@ def register(app: typer.Typer) -> None:
         help="List or archive address withdrawals, or waive their verification.",
         no_args_is_help=True,
     )
-    commands.command("list")(list_command)
-    commands.command("archive")(archive_command)
-    commands.command("waive")(waive_command)
+    commands.command("list")(with_option_groups(list_command))
+    commands.command("archive")(with_option_groups(archive_command))
+    commands.command("waive")(with_option_groups(waive_command))
     app.add_typer(commands)
 
 
 def list_command(
     output: OutputFormatOption = OutputFormat.TABLE,
-    namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """List RecordWithdrawals and their verification status.
 
     Exit codes: 0 all are Ready; 1 at least one is not Ready; 2 usage error.
     """
-    connection = connect(kubeconfig, context)
-    where = "" if all_namespaces else namespace or connection.namespace
-    run_with_client(connection, lambda client: _list(client, where, output))
+    connection = flags.connect(all_namespaces=all_namespaces)
+    run_with_client(connection, lambda client: _list(client, connection.namespace, output))
 
 
 def archive_command(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the objects without deleting them.")] = False,
-    namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Print the Ready RecordWithdrawals and their waivers as YAML, and delete them.
 
     Append the output to a file to keep the evidence.
     """
-    connection = connect(kubeconfig, context)
-    where = "" if all_namespaces else namespace or connection.namespace
-    run_with_client(connection, lambda client: _archive(client, where, dry_run))
+    connection = flags.connect(all_namespaces=all_namespaces)
+    run_with_client(connection, lambda client: _archive(client, connection.namespace, dry_run))
 
 
 def waive_command(
@@ -122,9 +110,8 @@ def waive_command(
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Validate and print the waiver without creating it.")
     ] = False,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Create a RecordWithdrawalWaiver to release an address before its withdrawal is verified.
 
@@ -132,10 +119,10 @@ def waive_command(
     RecordWithdrawal's current UID and spec. A RecordWithdrawal with Accepted=False cannot be waived.
     """
     reservation_ref = parse_reservation(reservation, reservation_uid)
-    connection = connect(kubeconfig, context)
-    where = namespace or connection.namespace
+    connection = flags.connect()
     run_with_client(
-        connection, lambda client: _waive(client, where, name, waiver or name, reason, reservation_ref, dry_run)
+        connection,
+        lambda client: _waive(client, connection.namespace, name, waiver or name, reason, reservation_ref, dry_run),
     )
 
 

@@ -6,7 +6,7 @@ import asyncio
 import re
 import ssl
 from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -135,6 +135,20 @@ def connect(kubeconfig: Path | None, context: str | None) -> Connection:
         return Connection(client, resolved.namespace, f"{resolved.server} ({files.origin})", files.discovered)
     except ConfigError as error:
         raise _fail(error.message) from error
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectionFlags:
+    """The option group of commands that work in one namespace."""
+
+    namespace: NamespaceOption = None
+    kubeconfig: KubeconfigOption = None
+    context: ContextOption = None
+
+    def connect(self, *, all_namespaces: bool = False) -> Connection:
+        """Return a connection with the selected namespace, which is empty for all namespaces."""
+        connection = connect(self.kubeconfig, self.context)
+        return replace(connection, namespace="" if all_namespaces else self.namespace or connection.namespace)
 
 
 def run_with_client(connection: Connection, action: CommandAction) -> None:

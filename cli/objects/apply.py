@@ -12,15 +12,8 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import (
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    connect,
-    format_api_error,
-    parse_causes,
-    run_with_client,
-)
+from cli.api.connection import ConnectionFlags, format_api_error, parse_causes, run_with_client
+from cli.flags import with_option_groups
 from cli.objects.documents import Document, DocumentError, print_document_error, read_documents
 from kube.client import Client
 from kube.discovery import Discovery
@@ -257,7 +250,7 @@ FilenamesOption = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    app.command("apply")(apply_command)
+    app.command("apply")(with_option_groups(apply_command))
 
 
 def apply_command(
@@ -266,9 +259,8 @@ def apply_command(
     force: Annotated[
         bool, typer.Option("--force", help="Take ownership of fields owned by other field managers.")
     ] = False,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Create or update objects from manifests.
 
@@ -280,8 +272,8 @@ def apply_command(
     documents, load_errors = read_documents(filenames)
     for error in load_errors:
         print_document_error(error)
-    connection = connect(kubeconfig, context)
-    settings = ApplyOptions(namespace or connection.namespace, namespace is not None, dry_run, force)
+    connection = flags.connect()
+    settings = ApplyOptions(connection.namespace, flags.namespace is not None, dry_run, force)
     run_with_client(connection, lambda client: _apply(client, documents, settings, len(load_errors)))
 
 

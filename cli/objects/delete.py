@@ -15,17 +15,14 @@ import typer
 from cli.api.conditions import DeletionGoal
 from cli.api.connection import (
     CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
+    ConnectionFlags,
     SelectorOption,
-    connect,
     format_api_error,
     print_error,
     run_with_client,
 )
 from cli.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
-from cli.flags import parse_duration
+from cli.flags import parse_duration, with_option_groups
 from cli.objects.documents import Document, print_document_error, read_documents
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
 from kube.client import Client, PropagationPolicy
@@ -55,7 +52,7 @@ class DeleteRequest:
 
 
 def register(app: typer.Typer) -> None:
-    app.command("delete")(delete_command)
+    app.command("delete")(with_option_groups(delete_command))
 
 
 def delete_command(
@@ -78,9 +75,8 @@ def delete_command(
     ] = False,
     wait: Annotated[bool, typer.Option("--wait/--no-wait", help="Wait for deletion to complete.")] = True,
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "5m",
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Delete objects and wait for deletion to complete.
 
@@ -97,11 +93,11 @@ def delete_command(
         print_document_error(error)
     if load_errors and not documents:
         raise typer.Exit(1)
-    connection = connect(kubeconfig, context)
+    connection = flags.connect()
     request = DeleteRequest(
         documents,
         args or (),
-        namespace or connection.namespace,
+        connection.namespace,
         selector,
         all_of_kind,
         ignore_not_found,

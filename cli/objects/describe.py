@@ -13,17 +13,9 @@ from typing import Annotated, Any, Final
 import typer
 
 from cli.api.conditions import get_conditions, observed_generation, pending_reasons
-from cli.api.connection import (
-    AllNamespacesOption,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    SelectorOption,
-    connect,
-    print_error,
-    run_with_client,
-)
+from cli.api.connection import AllNamespacesOption, ConnectionFlags, SelectorOption, print_error, run_with_client
 from cli.api.discovery import API_GROUP, complete_resource_type
+from cli.flags import with_option_groups
 from cli.objects import events as event
 from cli.objects.events import EVENTS, Event
 from cli.objects.get import MAX_CONCURRENT_READS, GetFormat, GetRequest, fetch_all
@@ -197,7 +189,7 @@ def _indent(rows: Rows) -> list[str]:
 
 
 def register(app: typer.Typer) -> None:
-    app.command("describe")(describe_command)
+    app.command("describe")(with_option_groups(describe_command))
 
 
 def describe_command(
@@ -209,16 +201,14 @@ def describe_command(
             help="Objects to describe.",
         ),
     ],
-    namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     selector: SelectorOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Show an object's metadata, spec, conditions and events."""
-    connection = connect(kubeconfig, context)
-    where = "" if all_namespaces else namespace or connection.namespace
-    request = GetRequest(args, where, GetFormat.JSON, selector)
+    connection = flags.connect(all_namespaces=all_namespaces)
+    request = GetRequest(args, connection.namespace, GetFormat.JSON, selector)
     run_with_client(connection, lambda client: _describe_objects(client, request))
 
 

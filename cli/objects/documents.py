@@ -13,10 +13,9 @@ from typing import Any, Final
 import typer
 import yaml
 
+from cli.zone.manifests import STDIN, SUFFIXES
 from kube.text import describe_type
 
-STDIN: Final = "-"
-SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 APPLY_FIRST: Final = ("CustomResourceDefinition", "Namespace")
 APPLY_LAST: Final = (
     "Provider",

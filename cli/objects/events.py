@@ -10,17 +10,9 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import (
-    AllNamespacesOption,
-    CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
-    connect,
-    run_with_client,
-)
+from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.api.discovery import ResourceMapper, parse_resource_args
-from cli.flags import OutputFormat, OutputFormatOption, print_objects
+from cli.flags import OutputFormat, OutputFormatOption, print_objects, with_option_groups
 from cli.table import TableWriter
 from kube.client import Client
 from kube.objects import ResourceRef
@@ -82,24 +74,22 @@ class EventsRequest:
 
 
 def register(app: typer.Typer) -> None:
-    app.command("events")(events_command)
+    app.command("events")(with_option_groups(events_command))
 
 
 def events_command(
     involved_object: Annotated[
         str | None, typer.Option("--for", metavar="TYPE/NAME", help="Show only events for this object.")
     ] = None,
-    namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     watch: Annotated[bool, typer.Option("--watch", "-w", help="Watch for new events after listing.")] = False,
     output: OutputFormatOption = OutputFormat.TABLE,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """List events, oldest first."""
-    connection = connect(kubeconfig, context)
-    where = "" if all_namespaces else namespace or connection.namespace
-    request = EventsRequest(where, involved_object, watch, output)
+    connection = flags.connect(all_namespaces=all_namespaces)
+    request = EventsRequest(connection.namespace, involved_object, watch, output)
     run_with_client(connection, lambda client: _list_events(client, request))
 
 

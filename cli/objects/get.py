@@ -16,15 +16,13 @@ import typer
 from cli.api.connection import (
     AllNamespacesOption,
     CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
+    ConnectionFlags,
     SelectorOption,
-    connect,
     print_error,
     run_with_client,
 )
 from cli.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
+from cli.flags import with_option_groups
 from cli.table import Columns, TableWriter, as_table
 from cli.zone.manifests import ManifestFormat, dump_manifests
 from kube.client import Client
@@ -136,7 +134,7 @@ def _validate_request(request: GetRequest, kind: ApiResource, names: Sequence[st
 
 
 def register(app: typer.Typer) -> None:
-    app.command("get")(get_command)
+    app.command("get")(with_option_groups(get_command))
 
 
 def get_command(
@@ -146,18 +144,16 @@ def get_command(
             metavar="TYPE[,TYPE…] [NAME…] | TYPE/NAME…", autocompletion=complete_resource_type, help="Objects to list."
         ),
     ],
-    namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     output: Annotated[GetFormat, typer.Option("--output", "-o", help="Output format.")] = GetFormat.TABLE,
     selector: SelectorOption = None,
     watch: Annotated[bool, typer.Option("--watch", "-w", help="Watch for changes after listing.")] = False,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """List objects, such as `dns-api get zones,recordsets -A` or `dns-api get zone/example -o yaml`."""
-    connection = connect(kubeconfig, context)
-    where = "" if all_namespaces else namespace or connection.namespace
-    request = GetRequest(args, where, output, selector, watch)
+    connection = flags.connect(all_namespaces=all_namespaces)
+    request = GetRequest(args, connection.namespace, output, selector, watch)
     run_with_client(connection, lambda client: _get(client, request))
 
 

@@ -15,16 +15,13 @@ from cli.api.conditions import ConditionGoal, DeletionGoal, Goal
 from cli.api.connection import (
     AllNamespacesOption,
     CommandError,
-    ContextOption,
-    KubeconfigOption,
-    NamespaceOption,
+    ConnectionFlags,
     SelectorOption,
-    connect,
     print_error,
     run_with_client,
 )
 from cli.api.discovery import ResourceArg, ResourceMapper, complete_resource_type, parse_resource_args
-from cli.flags import parse_duration
+from cli.flags import parse_duration, with_option_groups
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.objects import ObjectKey
@@ -211,7 +208,7 @@ class WaitRequest:
 
 
 def register(app: typer.Typer) -> None:
-    app.command("wait")(wait_command)
+    app.command("wait")(with_option_groups(wait_command))
 
 
 def wait_command(
@@ -230,11 +227,10 @@ def wait_command(
         ),
     ] = "Programmed",
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait, such as 30s or 5m.")] = "60s",
-    namespace: NamespaceOption = None,
     all_namespaces: AllNamespacesOption = False,
     selector: SelectorOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Wait until objects reach a condition (Programmed by default) or are deleted.
 
@@ -244,9 +240,8 @@ def wait_command(
     """
     goal_ = parse_goal(goal)
     timeout_s = parse_duration(timeout, "--timeout")
-    connection = connect(kubeconfig, context)
-    where = "" if all_namespaces else namespace or connection.namespace
-    request = WaitRequest(args, where, selector, goal_, timeout_s)
+    connection = flags.connect(all_namespaces=all_namespaces)
+    request = WaitRequest(args, connection.namespace, selector, goal_, timeout_s)
     run_with_client(connection, lambda client: _wait(client, request))
 
 

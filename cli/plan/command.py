@@ -9,9 +9,9 @@ from typing import Annotated, Any
 
 import typer
 
-from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
-from cli.flags import print_data
-from cli.objects.apply import ApplyOptions
+from cli.api.connection import CommandError, ConnectionFlags, run_with_client
+from cli.flags import print_data, with_option_groups
+from cli.objects.apply import ApplyOptions, FilenamesOption
 from cli.objects.documents import Document, DocumentError, read_documents
 from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
 from cli.plan.report import PlanReport, Rejection
@@ -24,16 +24,6 @@ from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from kube.timestamp import format_time, utc_now
 
-FilenamesOption = Annotated[
-    list[str],
-    typer.Option(
-        "--filename",
-        "-f",
-        metavar="FILE|DIR|-",
-        help="Manifest file or directory, or - for standard input. Repeatable.",
-    ),
-]
-
 
 class PlanFormat(StrEnum):
     TEXT = "text"
@@ -43,16 +33,15 @@ class PlanFormat(StrEnum):
 
 
 def register(app: typer.Typer) -> None:
-    app.command("plan")(plan_command)
+    app.command("plan")(with_option_groups(plan_command))
 
 
 def plan_command(
     filenames: FilenamesOption,
     output: Annotated[PlanFormat, typer.Option("--output", "-o", help="Output format.")] = PlanFormat.TEXT,
     force: Annotated[bool, typer.Option("--force", help="Preview the result of `apply --force`.")] = False,
-    namespace: NamespaceOption = None,
-    kubeconfig: KubeconfigOption = None,
-    context: ContextOption = None,
+    *,
+    flags: ConnectionFlags,
 ) -> None:
     """Preview what `dns-api apply` would create, change, delete or reject in each zone.
 
@@ -63,8 +52,8 @@ def plan_command(
     Exit codes: 0 no changes; 1 a manifest would be rejected; 2 changes found.
     """
     documents, load_errors = read_documents(filenames)
-    connection = connect(kubeconfig, context)
-    settings = ApplyOptions(namespace or connection.namespace, namespace is not None, dry_run=True, force=force)
+    connection = flags.connect()
+    settings = ApplyOptions(connection.namespace, flags.namespace is not None, dry_run=True, force=force)
     run_with_client(connection, lambda client: _plan(client, documents, load_errors, settings, output))
 
 

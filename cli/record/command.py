@@ -11,14 +11,7 @@ from typing import Annotated, Any, Final
 import typer
 from typer.core import TyperCommand
 
-from cli.api.connection import (
-    AllNamespacesOption,
-    CommandError,
-    ContextOption,
-    KubeconfigOption,
-    connect,
-    run_with_client,
-)
+from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
 from cli.record.changes import Change, ZoneEditor, apply_changes, discard_rejected, plan_changes, wait_for_changes
 from cli.record.store import get_zone, infer_zone, list_records, list_visible, record_namespace, relative_name
@@ -46,7 +39,7 @@ VALUES_ARGUMENT: Final = typer.Argument(
 
 
 @dataclass(frozen=True, slots=True)
-class CommonFlags:
+class CommonFlags(ConnectionFlags):
     output: OutputFormatOption = OutputFormat.TABLE
     namespace: Annotated[
         str | None,
@@ -54,8 +47,6 @@ class CommonFlags:
             "--namespace", "-n", metavar="NAME", help="Namespace to use. Default: search all that you can read."
         ),
     ] = None
-    kubeconfig: KubeconfigOption = None
-    context: ContextOption = None
 
     def includes(self, obj: Manifest) -> bool:
         return self.namespace in (None, obj["metadata"]["namespace"])
@@ -188,8 +179,8 @@ def delete_command(
 
 
 def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, flags: WriteFlags) -> None:
-    connection = connect(flags.kubeconfig, flags.context)
-    own = flags.namespace or connection.namespace
+    connection = flags.connect()
+    own = connection.namespace
 
     async def build(client: Client) -> list[Change]:
         kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl.removeprefix("\0"))
@@ -255,8 +246,8 @@ def list_command(
     flags: CommonFlags,
 ) -> None:
     """List records with their status and what manages them."""
-    connection = connect(flags.kubeconfig, flags.context)
-    own = flags.namespace or connection.namespace
+    connection = flags.connect()
+    own = connection.namespace
 
     async def show(client: Client) -> int:
         text, subtree, wanted = zone or name, name if zone else None, kind and parse_type(kind)

@@ -184,10 +184,10 @@ class _Planner:
             holders = self._holders[target["name"]]
             same = holders.get(target["type"])
             exclusive = [each for kind, each in holders.items() if "CNAME" in (kind, target["type"])]
-            rivals = [same] if target["name"] == "@" else [same, *exclusive]
-            if rival := next((each for each in rivals if each and each not in self._unwanted), None):
+            candidates = [same] if target["name"] == "@" else [same, *exclusive]
+            if holder := next((each for each in candidates if each and each not in self._unwanted), None):
                 note = "its deletion is pending; roll back again once it is complete"
-                self.add(key, None, target, note if rival == key else f"RecordSet {rival} now holds this name")
+                self.add(key, None, target, note if holder == key else f"RecordSet {holder} now holds this name")
             elif same and same.namespace == key.namespace:
                 self.add(same, self._unwanted.pop(same), target)
             else:

@@ -11,7 +11,7 @@ from typing import Annotated
 import typer
 
 from cli.api.conditions import WaitState
-from cli.api.connection import CommandError, connect, run_with_client
+from cli.api.connection import CommandError, run_with_client
 from cli.flags import OutputFormat, parse_duration, print_data
 from cli.record.changes import wait_for, wait_for_changes
 from cli.record.command import CommonFlags, WriteFlags, wait_error, with_progress
@@ -45,10 +45,10 @@ def history_command(
     limit: Annotated[int, typer.Option(min=0, help="Number of revisions to show. 0 shows all.")] = 20,
 ) -> None:
     """Show the recent changes to a zone's records, oldest first."""
-    connection = connect(flags.kubeconfig, flags.context)
+    connection = flags.connect()
 
     async def show(client: Client) -> int:
-        manifest = await get_zone(client, zone, flags.namespace or connection.namespace)
+        manifest = await get_zone(client, zone, connection.namespace)
         history, owner = await read_history(client, ObjectKey.parse(manifest)), name and relative_name(name, manifest)
         matches = [
             each.model_copy(update={"changes": changes})
@@ -96,11 +96,11 @@ def rollback_command(
 
     Exit codes: 0 success; 1 the rollback failed, was not confirmed or is blocked; 2 usage error.
     """
-    target, connection = None if to is None else _parse_target(to), connect(flags.kubeconfig, flags.context)
+    target, connection = None if to is None else _parse_target(to), flags.connect()
     planned: list[tuple[Manifest, RollbackPlan]] = []
 
     async def prepare(client: Client) -> int:
-        manifest = await get_zone(client, zone, flags.namespace or connection.namespace)
+        manifest = await get_zone(client, zone, connection.namespace)
         key = ObjectKey.parse(manifest)
         flags.require_namespace(manifest, f"Zone {key}")
         number = _revision_at(await read_history(client, key), target) if isinstance(target, str) else target

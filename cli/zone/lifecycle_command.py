@@ -10,7 +10,7 @@ from typing import Annotated, Final
 import typer
 
 from cli.api.conditions import DeletionGoal, WaitState
-from cli.api.connection import AllNamespacesOption, CommandError, connect, run_with_client
+from cli.api.connection import AllNamespacesOption, CommandError, run_with_client
 from cli.backup import dnssec_status
 from cli.record.changes import Change, apply_changes, is_rejected, is_served, wait_for
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
@@ -55,8 +55,8 @@ def create_command(
     """
     if zone_class and name_server:
         raise typer.BadParameter("cannot be combined with --zone-class", param_hint="--name-server")
-    connection = connect(flags.kubeconfig, flags.context)
-    namespace = flags.namespace or connection.namespace
+    connection = flags.connect()
+    namespace = connection.namespace
 
     async def create(client: Client) -> int:
         domain, zones = parse_domain(name), await list_visible(client, ZONES, namespace)
@@ -96,8 +96,8 @@ def create_command(
 
 def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFlags) -> None:
     """List zones with their provider and status."""
-    connection = connect(flags.kubeconfig, flags.context)
-    namespace = flags.namespace or connection.namespace
+    connection = flags.connect()
+    namespace = connection.namespace
 
     async def show(client: Client) -> int:
         zones = [
@@ -127,8 +127,8 @@ def delete_command(
 
     The ZoneClass that `zone create` made for it is deleted too, unless you set --no-wait.
     """
-    connection = connect(flags.kubeconfig, flags.context)
-    namespace = flags.namespace or connection.namespace
+    connection = flags.connect()
+    namespace = connection.namespace
 
     async def delete(client: Client) -> int:
         zone = await get_zone(client, name, namespace)
@@ -192,10 +192,10 @@ def disable_command(
 
 
 def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: bool, force: bool) -> None:
-    connection = connect(flags.kubeconfig, flags.context)
+    connection = flags.connect()
 
     async def run(client: Client) -> int:
-        zone = await get_zone(client, name, flags.namespace or connection.namespace)
+        zone = await get_zone(client, name, connection.namespace)
         flags.require_namespace(zone, f"zone {name}")
         if (provider := zone["spec"]["provider"]["name"]) != HOSTED:
             raise CommandError(f"zone {name} uses {provider}; dns-api signs only hosted zones, so ask that provider")

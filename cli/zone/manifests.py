@@ -17,7 +17,7 @@ from kube.text import describe_type
 Manifest = dict[str, Any]
 
 STDIN: Final = "-"
-_SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
+SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 _LINE_WIDTH: Final = 2**20
 """Disables line folding, which makes TXT values hard to read and search."""
 
@@ -54,7 +54,7 @@ def _read_source(source: str) -> Iterator[tuple[str, str]]:
         return
     path = Path(source)
     try:
-        files = sorted(each for each in path.iterdir() if each.suffix in _SUFFIXES) if path.is_dir() else [path]
+        files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
         for file in files:
             yield str(file), file.read_text(encoding="utf-8")
     except OSError as error:
