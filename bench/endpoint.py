@@ -11,9 +11,8 @@ from typing import Any, Final
 from bench.report import Measurement
 from bench.standalone_process import run_standalone
 from bench.workload import CONCURRENCY, NAMESPACE, domain, wait_until_programmed, zone, zone_class
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import RECORD_SETS, SERVICES, ZONE_CLASSES, ZONES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from kube.client import Client
 from kube.config import connect
 

@@ -24,6 +24,7 @@ from controllers.api.group import (
     PROVIDERS,
     RECORD_SETS,
     SECRETS,
+    SERVICES,
     VERSION,
     ZONE_CLASSES,
     ZONE_UNITS,
@@ -41,7 +42,6 @@ Objects = dict[ResourceRef, dict[ObjectKey, Object]]
 
 FORMAT: Final = "dns-api-backup/1"
 # Defined here so that the command works without the extras that the controllers need.
-SERVICES: Final = ResourceRef("", "v1", "services", "Service")
 GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
 ROUTE53_IDENTITIES: Final = ResourceRef(f"route53.{GROUP}", VERSION, "route53identities", "Route53Identity")

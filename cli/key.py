@@ -13,13 +13,12 @@ import yaml
 
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.api.installation import find_up_address
-from cli.backup import SERVICES
 from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects, with_option_groups
 from cli.record.store import get_zone
 from cli.record.values import parse_name
 from cli.table import TableWriter
 from controllers.api.condition import find_condition
-from controllers.api.group import API_VERSION, SECRETS
+from controllers.api.group import API_VERSION, SECRETS, SERVICES
 from controllers.api.update_key import CHALLENGE_LABEL, UPDATE_KEYS, parse_update_key, tsig_name
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound

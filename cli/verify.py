@@ -39,7 +39,7 @@ from controllers.providers.external.parameters import ProbeSettings, evaluate_pa
 from controllers.providers.hosted.servers import SERVICE_LABEL, live_endpoints, parse_server_slice
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.text import pluralize
+from kube.text import format_list, pluralize
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordBodies, RecordType
@@ -275,10 +275,7 @@ async def verify_zone(client: Client, request: VerifyRequest) -> Comparison:
     found = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
     warnings += found.errors
     if skipped := found.unqueried_servers():
-        more = f" and {len(skipped) - MAX_LISTED_SERVERS} more" if len(skipped) > MAX_LISTED_SERVERS else ""
-        warnings.append(
-            f"name servers listed at the apex were not queried: {', '.join(skipped[:MAX_LISTED_SERVERS])}{more}"
-        )
+        warnings.append(f"name servers listed at the apex were not queried: {format_list(skipped, MAX_LISTED_SERVERS)}")
     if not found.servers:
         message = f"no name servers found for {zone.spec.domain_name}; specify one with --server"
         raise CommandError("\n  ".join([message, *found.errors]))

@@ -149,6 +149,10 @@ class ObjectReference:
     def from_meta(cls, ref: ResourceRef, meta: ObjectMeta) -> ObjectReference:
         return cls(ref.api_version, ref.kind, meta.namespace, meta.name, meta.uid)
 
+    @classmethod
+    def from_key(cls, ref: ResourceRef, key: ObjectKey) -> ObjectReference:
+        return cls(ref.api_version, ref.kind, key.namespace, key.name)
+
     def dump(self) -> dict[str, str]:
         """Serialize the reference, omitting empty fields."""
         fields = {

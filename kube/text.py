@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 _TYPE_NAMES: Final[Mapping[type, str]] = {
@@ -24,3 +24,9 @@ def pluralize(count: int, noun: str) -> str:
 def describe_type(value: object) -> str:
     """Name the type of a YAML or JSON value, such as `a list`."""
     return _TYPE_NAMES.get(type(value), f"a {type(value).__name__}")
+
+
+def format_list(items: Sequence[object], limit: int, separator: str = ", ") -> str:
+    """Join the first `limit` items and count the rest, such as `a, b and 3 more`."""
+    more = f" and {len(items) - limit} more" if len(items) > limit else ""
+    return separator.join(map(str, items[:limit])) + more

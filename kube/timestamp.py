@@ -1,4 +1,4 @@
-"""Parsing of HTTP dates and Retry-After headers, and formatting of Kubernetes timestamps."""
+"""HTTP dates, Retry-After headers and Kubernetes timestamps."""
 
 from __future__ import annotations
 
@@ -52,3 +52,19 @@ def format_time(timestamp: datetime) -> str:
 def format_micro_time(timestamp: datetime) -> str:
     """Format as `metav1.MicroTime`, with microsecond precision."""
     return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def parse_time(timestamp: object) -> datetime | None:
+    """Parse an RFC 3339 timestamp, or return None if it is invalid."""
+    if not isinstance(timestamp, str):
+        return None
+    try:
+        instant = datetime.fromisoformat(timestamp)
+    except ValueError:
+        return None
+    return instant if instant.tzinfo is not None else instant.replace(tzinfo=UTC)
+
+
+def format_now() -> str:
+    """Return the current time as `metav1.Time`."""
+    return format_time(utc_now())

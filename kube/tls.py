@@ -1,4 +1,4 @@
-"""TLS client contexts that verify certificates as kubectl does, on every Python version."""
+"""TLS client contexts that verify certificates as kubectl does, and change detection for key files."""
 
 from __future__ import annotations
 
@@ -20,3 +20,12 @@ def set_verify_flags(context: ssl.SSLContext) -> ssl.SSLContext:
     """
     context.verify_flags = (context.verify_flags & ~ssl.VERIFY_X509_STRICT) | ssl.VERIFY_X509_PARTIAL_CHAIN
     return context
+
+
+def file_stamp(path: Path) -> tuple[int, int, int] | None:
+    """Return a file's inode, mtime and size for change detection, or None if it is inaccessible."""
+    try:
+        stat = path.stat()
+    except OSError:
+        return None
+    return stat.st_ino, stat.st_mtime_ns, stat.st_size

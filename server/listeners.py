@@ -8,6 +8,7 @@ from typing import Final
 
 import structlog
 
+from kube.tls import file_stamp
 from server.answer.forward import UpdateForwarder
 from server.answer.matcher import Matcher
 from server.answer.rate_limit import RateLimitLog
@@ -17,7 +18,7 @@ from server.listening.connection_limit import ConnectionLimiter
 from server.listening.context import ListenerContext
 from server.listening.sockets import DnsSockets, TlsSocket, open_dns_sockets, open_tls
 from server.listening.tcp import Connection, TcpListener
-from server.listening.tls import CertificateStore, file_stamp
+from server.listening.tls import CertificateStore
 from server.listening.udp import UdpListener
 from server.observe.counters import Counters
 from server.observe.dnstap import DnstapSender

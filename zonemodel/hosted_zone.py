@@ -21,7 +21,6 @@ API_VERSION: Final = f"{GROUP}/{VERSION}"
 KIND: Final = "HostedZone"
 PLURAL: Final = "hostedzones"
 
-Ttl = Annotated[int, Field(ge=0, le=MAX_TTL_S)]
 Digest = Annotated[str, Field(pattern=r"^sha256:[0-9a-f]{64}$")]
 
 

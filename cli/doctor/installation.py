@@ -11,7 +11,7 @@ from typing import Any, Final
 from cli.api.installation import installed_name
 from cli.doctor.finding import INSTALL_HINT, Finding, failed, from_api_error, ok, skipped, warning
 from cli.doctor.rbac import DEPLOYMENTS
-from controllers.api.group import API_VERSION, ENDPOINT_SLICES, PROVIDERS, SECRETS, ZONE_CLASSES, ZONES
+from controllers.api.group import API_VERSION, CRDS, ENDPOINT_SLICES, PROVIDERS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.core.webhook.certificate_expiry import read_expiry_times
 from controllers.core.webhook.handler import AdmissionHandlers, NullReader
@@ -187,9 +187,6 @@ def check_api_service(service: Object) -> Finding:
     return failed(*labels, str(message), remedy)
 
 
-CRDS: Final = ResourceRef(
-    "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
-)
 PROBE_NAME: Final = "dns-api-doctor"
 MAX_CLOCK_SKEW_S: Final = 45.0
 

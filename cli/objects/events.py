@@ -16,8 +16,9 @@ from cli.flags import OutputFormat, OutputFormatOption, print_objects, with_opti
 from cli.table import TableWriter
 from kube.client import Client
 from kube.objects import ResourceRef
+from kube.timestamp import parse_time
 from kube.watch import WatchScope, list_and_watch
-from standalone.printing.age import format_age, parse_time
+from standalone.printing.age import format_age
 
 Event = Mapping[str, Any]
 

@@ -24,6 +24,7 @@ from controllers.core.zoneunit.dry_run import (
     ZoneDiff,
 )
 from kube.objects import ObjectKey
+from kube.text import format_list
 
 SYMBOLS: Final = {PlanAction.CREATE: "+", PlanAction.CHANGE: "~", PlanAction.DELETE: "-", PlanAction.NONE: "="}
 REJECTED_SYMBOL: Final = "!"
@@ -67,9 +68,7 @@ def key_to_json(key: ObjectKey) -> dict[str, str]:
 
 
 def _describe_release_status(plan: WithdrawalPlan) -> str:
-    more = len(plan.published_by) - MAX_LISTED_RECORD_SETS
-    names = ", ".join(map(str, plan.published_by[:MAX_LISTED_RECORD_SETS])) + (f" and {more} more" if more > 0 else "")
-    published_by = f"published by RecordSet {names}"
+    published_by = f"published by RecordSet {format_list(plan.published_by, MAX_LISTED_RECORD_SETS)}"
     match plan.release_status:
         case ReleaseStatus.IN_USE:
             return published_by

@@ -51,9 +51,6 @@ class Condition(Model):
     reason: Annotated[str, Field(description="Machine-readable reason for the status, in CamelCase.")]
     message: Annotated[str, Field(max_length=32768, description="Human-readable explanation of the status.")] = ""
 
-    def equals_ignoring_time(self, other: Condition) -> bool:
-        return self.model_copy(update={"last_transition_time": other.last_transition_time}) == other
-
 
 Conditions = Annotated[
     tuple[Annotated[Condition, INTERNED], ...],
@@ -66,6 +63,11 @@ Conditions = Annotated[
 
 def find_condition(conditions: Iterable[Condition], condition_type: ConditionType | str) -> Condition | None:
     return next((condition for condition in conditions if condition.type == condition_type), None)
+
+
+def is_condition_true(conditions: Iterable[Condition], condition_type: str) -> bool:
+    condition = find_condition(conditions, condition_type)
+    return condition is not None and condition.status is ConditionStatus.TRUE
 
 
 def merge_conditions(current: Iterable[Condition], desired: Iterable[Condition], now: str) -> tuple[Condition, ...]:
@@ -273,6 +275,7 @@ class ConditionResult:
 
 
 ACCEPTED: Final = ConditionResult(ConditionStatus.TRUE, Reason.ACCEPTED)
+PROGRAMMED: Final = ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED)
 
 
 def condition_false(reason: Reason, message: str) -> ConditionResult:
@@ -340,3 +343,14 @@ def with_health(
         message=cause.message if current else f"{cause.type} describes an earlier generation.",
     )
     return *primary, health
+
+
+def build_condition(kind: ConditionType, result: ConditionResult, generation: int) -> Condition:
+    """Build a condition without a transition time, which `merge_conditions` sets."""
+    return Condition(
+        type=kind,
+        status=result.status,
+        observed_generation=generation,
+        reason=result.reason,
+        message=result.message,
+    )

@@ -23,6 +23,10 @@ HOSTED_ZONES: Final = ResourceRef(HOSTED_GROUP, HOSTED_VERSION, HOSTED_PLURAL, H
 
 NAMESPACES: Final = ResourceRef("", "v1", "namespaces", "Namespace", namespaced=False)
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
+SERVICES: Final = ResourceRef("", "v1", "services", "Service")
+CRDS: Final = ResourceRef(
+    "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
+)
 SECRETS: Final = ResourceRef("", "v1", "secrets", "Secret")
 LEASES: Final = ResourceRef("coordination.k8s.io", "v1", "leases", "Lease")
 

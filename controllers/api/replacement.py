@@ -33,7 +33,7 @@ def involves_cname(first: RecordType, second: RecordType) -> bool:
 def find_replacements(
     items: Iterable[UnitRecordSet], conflicts: Callable[[RecordType, RecordType], bool] = involves_cname
 ) -> list[Replacement]:
-    """Return at most one replacement per name. `conflicts` tells whether two different types exclude each other.
+    """Return at most one replacement per name. `conflicts` returns whether two different types exclude each other.
 
     An item whose grant was revoked replaces nothing, so it cannot delay a deletion.
     """

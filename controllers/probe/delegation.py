@@ -34,6 +34,7 @@ from controllers.probe.answer import (
 )
 from controllers.probe.client import TIMEOUT_S, DnsClient
 from controllers.probe.round import UNRESOLVED, Server
+from kube.text import format_list
 from zonemodel.name import Fqdn
 
 MAX_ADDRESSES: Final = 16
@@ -270,7 +271,7 @@ class ApexResolver:
         errors = []
         if more := [each for each in self._names if each not in delegated]:
             errors.append(
-                f"the apex NS records include {_format_list(sorted(more))}, which the parent zone does not delegate to"
+                f"the apex NS records include {format_list(sorted(more), MAX_LISTED)}, which the parent zone does not delegate to"
             )
         unresponsive = [
             f"{address} {answer.code}"
@@ -278,7 +279,7 @@ class ApexResolver:
             if answer.outcome not in (AnswerKind.DATA, AnswerKind.UNROUTABLE)
         ]
         if unresponsive:
-            errors.append(f"the apex NS query failed on {_format_list(unresponsive)}")
+            errors.append(f"the apex NS query failed on {format_list(unresponsive, MAX_LISTED)}")
         return errors
 
 
@@ -293,11 +294,6 @@ def parse_glue(message: dns.message.Message, zone: str) -> Glue:
         ):
             glue.setdefault(format_name(rrset.name), []).extend(format_rdata(each) for each in rrset)
     return glue
-
-
-def _format_list(items: Sequence[str]) -> str:
-    more = f" and {len(items) - MAX_LISTED} more" if len(items) > MAX_LISTED else ""
-    return ", ".join(items[:MAX_LISTED]) + more
 
 
 MAX_REFERRALS: Final = 16

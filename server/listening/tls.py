@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import ssl
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
 import structlog
 
+from kube.tls import file_stamp
 from server.config import TlsConfig
 
 _READ_BYTES: Final = 65536
@@ -64,15 +64,6 @@ class CertificateStore:
 
 def _reject_passphrase() -> str:
     raise ValueError("the key is encrypted; provide a key without a passphrase")
-
-
-def file_stamp(path: Path) -> tuple[int, int, int] | None:
-    """Return a file's inode, mtime and size for change detection, or None if it is inaccessible."""
-    try:
-        stat = path.stat()
-    except OSError:
-        return None
-    return stat.st_ino, stat.st_mtime_ns, stat.st_size
 
 
 class TlsChannel:

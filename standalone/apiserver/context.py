@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from typing import Any, TypeVar
 
+from kube.timestamp import format_now
 from standalone.apiserver.admission import AdmissionChain
 from standalone.apiserver.kinds import core, crd
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE
@@ -56,11 +56,6 @@ JsonObject = dict[str, Any]
 Result = TypeVar("Result")
 
 
-def utc_now() -> str:
-    """Return the current time in meta/v1 Time format (RFC 3339, whole seconds)."""
-    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-
-
 @dataclass(frozen=True, slots=True)
 class ApiContext:
     """Dependencies of the request handlers and cleanup controllers."""
@@ -68,7 +63,7 @@ class ApiContext:
     store: Store
     registry: Registry
     admission: AdmissionChain = field(default_factory=AdmissionChain)
-    now: Callable[[], str] = utc_now
+    now: Callable[[], str] = format_now
     frames: FrameCache = field(default_factory=FrameCache)
     executor: SerialExecutor = field(default_factory=SerialExecutor)
     slow_executor: SerialExecutor = field(default_factory=SerialExecutor)

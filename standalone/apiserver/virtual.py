@@ -110,10 +110,9 @@ def _validate_metadata(review: Mapping[str, Any]) -> list[FieldError]:
     return [invalid("metadata", metadata, "must be empty")] if metadata else []
 
 
-_ReviewHandler = Callable[[Mapping[str, Any]], JsonObject]
 _ReviewValidator = Callable[[Mapping[str, Any]], list[FieldError]]
 
-_REVIEWS: Mapping[str, tuple[_ReviewHandler, _ReviewValidator]] = {
+_REVIEWS: Mapping[str, tuple[VirtualHandler, _ReviewValidator]] = {
     "selfsubjectaccessreviews": (self_subject_access_review, validate_access_review),
     "selfsubjectrulesreviews": (self_subject_rules_review, validate_rules_review),
     "selfsubjectreviews": (self_subject_review, lambda review: []),

@@ -154,10 +154,6 @@ def _set_or_delete(result: FieldSet, element: str, subtree: FieldSet | None) -> 
         result[element] = subtree
 
 
-def field_element(name: str) -> str:
-    return "f:" + name
-
-
 def item_element(merge_schema: MergeSchema, item: Any) -> str | None:
     """Return the path element for an item of a set or map list, or None if the item has no valid key."""
     if not merge_schema.keys:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any
+
+from kube.timestamp import parse_time
 
 UNKNOWN = "<unknown>"
 INVALID = "<invalid>"
@@ -20,17 +22,6 @@ def format_age(timestamp: Any, now: datetime) -> str:
         return UNKNOWN
     instant = parse_time(timestamp)
     return INVALID if instant is None else format_duration(int((now - instant).total_seconds()))
-
-
-def parse_time(timestamp: Any) -> datetime | None:
-    """Parse an RFC 3339 timestamp, or return None if it is invalid."""
-    if not isinstance(timestamp, str):
-        return None
-    try:
-        instant = datetime.fromisoformat(timestamp)
-    except ValueError:
-        return None
-    return instant if instant.tzinfo is not None else instant.replace(tzinfo=UTC)
 
 
 def format_duration(seconds: int) -> str:

@@ -46,9 +46,6 @@ def format_value(value: Any) -> str:
 
 IncludeObject = Literal["Metadata", "Object", "None"]
 
-INCLUDE_OBJECT_POLICIES: tuple[IncludeObject, ...] = ("Metadata", "Object", "None")
-"""Valid values of the includeObject query parameter. The default is Metadata."""
-
 
 def build_table(
     resource: Resource,

@@ -74,7 +74,6 @@ class Subscription:
 
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
-        self.overflowed = False
         self._queue: deque[Event] = deque()
         self._bytes = 0
         self._closed = False
@@ -88,7 +87,6 @@ class Subscription:
             return
         self._bytes += event.size_bytes
         if len(self._queue) >= MAX_QUEUED_EVENTS or (self._bytes > MAX_QUEUED_BYTES and self._queue):
-            self.overflowed = True
             self.close()
             return
         self._queue.append(event)

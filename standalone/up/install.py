@@ -6,11 +6,10 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 
-from controllers.api.group import API_VERSION, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
+from controllers.api.group import API_VERSION, CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
 from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
-from kube.objects import ResourceRef
 from server.registration import build_endpoint_slice
 from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from zonemodel.hosted_zone import GROUP as HOSTED
@@ -51,9 +50,6 @@ def _build_manifest(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any
     }
 
 
-CRDS: Final = ResourceRef(
-    "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
-)
 ESTABLISHED_POLL_S: Final = 0.02
 ESTABLISHED_TIMEOUT_S: Final = 30.0
 

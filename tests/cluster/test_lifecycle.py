@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from controllers.api.endpoint import CONVERSION_PLURAL
+from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from tests.cluster.audit import read_requests, used_permissions

@@ -7,8 +7,8 @@ from typing import Any, Protocol
 
 import yaml
 
+from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from tests.controllers.providers.cloudflare import harness as cloudflare

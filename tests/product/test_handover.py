@@ -5,9 +5,8 @@ from __future__ import annotations
 import asyncio
 from random import Random
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from tests.effort import effort
 from tests.product.claim import claim
 from tests.product.harness import TIMEOUT_S, Harness

@@ -16,9 +16,8 @@ import dns.exception
 import dns.query
 import pytest
 
-from cli.backup import SERVICES
 from cli.zone.history import read_history
-from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SERVICES, ZONE_UNITS, ZONES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from kube.config import connect
 from kube.objects import ObjectKey

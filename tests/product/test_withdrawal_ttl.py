@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.api.group import RECORD_SETS, SERVICES, ZONE_UNITS
 from controllers.api.record_withdrawal import (
     ADDRESS_LABEL,
     RECORD_WITHDRAWALS,
@@ -15,7 +15,6 @@ from controllers.api.record_withdrawal import (
     address_label,
 )
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from kube.config import connect
 from tests.helm.lifecycle import load_balancer
 from tests.product.claim import PROVIDER, ZONE, claim, manifest, zone, zone_class

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from typing import Any, Final
 
 import orjson
@@ -30,6 +29,7 @@ from controllers.api.schema import structural_schema
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
+from kube.timestamp import format_now
 
 _log = structlog.get_logger(__name__)
 
@@ -152,7 +152,7 @@ class ConversionApi:
         else:
             result = ConversionResult(status=ConversionStatus.SUCCESS)
             status = ConversionResponse(uid=spec.uid, result=result, output=ConversionOutput(fragments=outcome))
-        metadata = {**(request.get("metadata") or {}), "creationTimestamp": _now()}
+        metadata = {**(request.get("metadata") or {}), "creationTimestamp": format_now()}
         metadata.pop("managedFields", None)
         return {
             "apiVersion": self.api_version,
@@ -251,10 +251,6 @@ def aggregated_list(apis: Iterable[ConversionApi]) -> dict[str, Any]:
         "metadata": {},
         "items": [api.aggregated_group() for api in apis],
     }
-
-
-def _now() -> str:
-    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 AGGREGATED_DISCOVERY: Final = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

@@ -9,7 +9,6 @@ from typing import Any, Final
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
 from controllers.api.crd import AGE, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
 from controllers.api.endpoint import (
-    CONVERSION_PLURAL,
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_RECORD_SETS,
     MAX_HOSTNAMES,
@@ -24,6 +23,7 @@ from controllers.api.endpoint import (
     EndpointRecordSetStatus,
     TargetType,
 )
+from controllers.api.record_withdrawal import is_canonical_address
 from controllers.apps.shared.hostnames import validate_hostname
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import require_object_name
@@ -164,7 +164,7 @@ def _validate_target(target: Field) -> Iterator[FieldError]:
     yield from require_string(value, EXPECTED_ADDRESS if kind.text == TargetType.IP_ADDRESS else EXPECTED_TARGET_NAME)
     if not value.text:
         return
-    if kind.text == TargetType.IP_ADDRESS and not _is_canonical(value.text):
+    if kind.text == TargetType.IP_ADDRESS and not is_canonical_address(value.text):
         yield value.error(EXPECTED_ADDRESS)
     if kind.text == TargetType.HOSTNAME and (error := _validate_target_name(value.text)):
         yield value.error(f"{EXPECTED_TARGET_NAME}; it {error}")
@@ -180,13 +180,6 @@ def _validate_target_name(text: str) -> str | None:
     except ValueError:
         return validate_domain_name(text)
     return "is an IP address, so use type IPAddress"
-
-
-def _is_canonical(text: str) -> bool:
-    try:
-        return "%" not in text and str(ip_address(text)) == text
-    except ValueError:
-        return False
 
 
 def _validate_condition(condition: Field, generation: int) -> Iterator[FieldError]:
@@ -245,8 +238,3 @@ def build_api_service(conversion: EndpointConversion, namespace: str = NAMESPACE
             "service": {"namespace": namespace, "name": SERVICE, "port": SERVICE_PORT},
         },
     }
-
-
-def conversion_rule(conversion: EndpointConversion) -> dict[str, Any]:
-    """Return the RBAC rule that allows the manager to call a conversion API."""
-    return {"apiGroups": [conversion.resource.group], "resources": [CONVERSION_PLURAL], "verbs": ["create"]}

@@ -8,7 +8,7 @@ from itertools import chain, islice, product
 from typing import Any, Final
 
 from controllers.api.endpoint import MAX_HOSTNAMES
-from controllers.api.group import ENDPOINT_SLICES
+from controllers.api.group import ENDPOINT_SLICES, SERVICES
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.source.annotations import COMMON_NAMES, Annotations, parse_annotations
 from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, is_loading
@@ -28,7 +28,6 @@ from controllers.runtime.controller import old_and_new
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
-SERVICES: Final = ResourceRef("", "v1", "services", "Service")
 PODS: Final = ResourceRef("", "v1", "pods", "Pod")
 NODES: Final = ResourceRef("", "v1", "nodes", "Node", namespaced=False)
 MAX_CANDIDATES: Final = 20 * MAX_HOSTNAMES

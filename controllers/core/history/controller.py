@@ -223,7 +223,7 @@ class HistoryRecorder:
         logged = {change.key: change.new for revision in log for change in revision.changes}
         changes = [self._describe(key, old, records.get(key)) for key, old in logged.items() if old != records.get(key)]
         missing = spec.checksum ^ checksum ^ _checksum_delta(changes)
-        # The other records are either older than the log or new. The checksum tells how many are new.
+        # The other records are either older than the log or new. The checksum shows how many are new.
         get = self._informers.record_sets.get
         others = [key for key, content in records.items() if content and key not in logged]
         others.sort(key=lambda key: claim.meta.creation_timestamp if (claim := get(key)) else "", reverse=True)

@@ -27,6 +27,7 @@ from jsonschema import (  # type: ignore[import-untyped] # no stubs are installe
 )
 
 from controllers.core.pattern import Pattern, PatternError
+from kube.text import format_list
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value
 
 
@@ -341,11 +342,7 @@ def _describe_unknown_keyword(violation: SchemaViolation) -> str:
 
 
 def _format_choices(choices: Iterable[object]) -> str:
-    listed = list(choices)
-    displayed = ", ".join(str(choice) for choice in listed[:_MAX_LISTED_CHOICES])
-    return (
-        f"{displayed} and {len(listed) - _MAX_LISTED_CHOICES} more" if len(listed) > _MAX_LISTED_CHOICES else displayed
-    )
+    return format_list(list(choices), _MAX_LISTED_CHOICES)
 
 
 def _describe_type(violation: SchemaViolation) -> str:

@@ -17,6 +17,7 @@ from aiohttp import web
 from controllers.core.webhook.handler import AdmissionHook, AdmissionRequest, ReviewError, forbid, parse_request
 from controllers.runtime.tracing import span
 from kube.http_server import HttpLimits, HttpListener
+from kube.tls import file_stamp
 
 _log = structlog.get_logger(__name__)
 
@@ -95,15 +96,7 @@ class ServingCertificate:
 
     def _file_versions(self) -> tuple[tuple[int, int, int] | None, ...]:
         """Fingerprint the files. The inode is included because the kubelet updates Secrets by swapping a symlink."""
-        return tuple(_file_version(path) for path in (self._certificate, self._key))
-
-
-def _file_version(path: Path) -> tuple[int, int, int] | None:
-    try:
-        stat = path.stat()
-    except OSError:
-        return None
-    return (stat.st_ino, stat.st_mtime_ns, stat.st_size)
+        return tuple(file_stamp(path) for path in (self._certificate, self._key))
 
 
 DEFAULT_PORT: Final = 9443

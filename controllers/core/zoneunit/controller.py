@@ -72,7 +72,7 @@ from controllers.core.zoneunit.projection import (
 )
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
 from controllers.runtime import metrics
-from controllers.runtime.controller import Controller, Requeue, Watches
+from controllers.runtime.controller import Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
 from kube.client import Client
@@ -346,7 +346,7 @@ class CoreReconciler:
         else:
             status = await self._write_status_with_fallback(ref, claim.meta, status, claim.status, inputs.provider)
         regarding = ObjectReference.from_meta(ref, claim.meta)
-        related = _zone_reference(inputs.key) if ref is not ZONES else None
+        related = ObjectReference.from_key(ZONES, inputs.key) if ref is not ZONES else None
         for condition in changed_conditions(claim.status.conditions, status.conditions):
             self._recorder.event(
                 regarding, _event_type(condition), condition.reason, summarize_condition(condition), related
@@ -422,7 +422,7 @@ class CoreReconciler:
             and (change.old.meta.uid, change.old.meta.generation) == (change.new.meta.uid, change.new.meta.generation)
         ):
             return
-        claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in _old_and_new(change)]
+        claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in old_and_new(change)]
         yield from {withdrawal_zone_key(claim) for claim in claims if claim is not None}
 
     def _keys_for_namespace(self, change: Change[ObjectMeta]) -> Iterator[ObjectKey]:
@@ -445,15 +445,15 @@ def keys_for_zone(change: Change[Zone]) -> Iterator[ObjectKey]:
 
 
 def keys_for_record_set(change: Change[RecordSet]) -> Iterator[ObjectKey]:
-    yield from {zone_key_of(claim) for claim in _old_and_new(change)}
+    yield from {zone_key_of(claim) for claim in old_and_new(change)}
 
 
 def keys_for_withdrawal(change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]:
-    yield from {withdrawal_zone_key(claim) for claim in _old_and_new(change)}
+    yield from {withdrawal_zone_key(claim) for claim in old_and_new(change)}
 
 
 def keys_for_zone_unit(change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-    yield from {unit.spec.zone.ref.key for unit in _old_and_new(change)}
+    yield from {unit.spec.zone.ref.key for unit in old_and_new(change)}
 
 
 def _acquires_names(inputs: ZoneInputs, composition: Composition) -> bool:
@@ -463,17 +463,9 @@ def _acquires_names(inputs: ZoneInputs, composition: Composition) -> bool:
     )
 
 
-def _old_and_new(change: Change[T]) -> list[T]:
-    return [obj for obj in (change.old, change.new) if obj is not None]
-
-
 def _finalizer_retry_s(rejection: str) -> float:
     """Return the retry delay of a finalizer patch. An empty `rejection` means a conflict, which is retried sooner."""
     return REJECTED_RETRY_S if rejection else CONFLICT_RETRY_S
-
-
-def _zone_reference(zone: ObjectKey) -> ObjectReference:
-    return ObjectReference(ZONES.api_version, ZONES.kind, zone.namespace, zone.name)
 
 
 def _event_type(condition: Condition) -> EventType:

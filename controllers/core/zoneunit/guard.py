@@ -20,7 +20,7 @@ from controllers.api.condition import (
     ConditionType,
     Reason,
     condition_unknown,
-    find_condition,
+    is_condition_true,
 )
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.record_set import RecordSet
@@ -140,8 +140,7 @@ def _programmed_keys(current: MergedZoneUnit) -> Iterator[ObjectKey]:
 
 def _is_programmed(current: MergedZoneUnit, key: ObjectKey) -> bool:
     result: UnitRecordSetStatus | None = current.results.get(key)
-    condition = find_condition(result.conditions, ConditionType.PROGRAMMED) if result is not None else None
-    return condition is not None and condition.status is ConditionStatus.TRUE
+    return result is not None and is_condition_true(result.conditions, ConditionType.PROGRAMMED)
 
 
 def _has_at_least(keys: Iterable[ObjectKey], count: int) -> bool:

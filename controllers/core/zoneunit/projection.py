@@ -16,6 +16,7 @@ from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
     Reason,
+    build_condition,
     condition_unknown,
     find_condition,
     merge_conditions,
@@ -29,6 +30,7 @@ from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, UnitRe
 from controllers.core.declaration.zone_rule import has_only_foreign_finalizers
 from controllers.core.zoneunit.parts import item_matches_claim
 from kube.objects import ObjectKey
+from kube.text import format_list
 
 Reasons = Mapping[tuple[ConditionType, ConditionStatus], Collection[Reason]]
 AWAITING_PROVIDER: Final = condition_unknown(Reason.RECONCILING, "Waiting for the provider.")
@@ -128,7 +130,7 @@ def project_zone(
     if zone.meta.deleting:
         desired.append(_deletion_condition(zone, remaining, withdrawals, results, blocked_reason))
     elif guard_result is not None:
-        desired.append(_build_condition(ConditionType.PROGRAMMED, guard_result, generation))
+        desired.append(build_condition(ConditionType.PROGRAMMED, guard_result, generation))
     elif unit is not None or (acceptance is not None and acceptance.accepted):
         composed = unit.spec.zone.observed_generation if unit is not None else generation
         default = (
@@ -139,7 +141,7 @@ def project_zone(
         programmed = _project_condition(results, ConditionType.PROGRAMMED, generation, default)
         if read_error:
             stale = condition_unknown(Reason.RECONCILE_ERROR, read_error)
-            programmed = _build_condition(ConditionType.PROGRAMMED, stale, generation)
+            programmed = build_condition(ConditionType.PROGRAMMED, stale, generation)
         desired.append(programmed)
     zone_status = unit.status.zone if unit is not None and results else None
     status = ZoneStatus(
@@ -212,7 +214,7 @@ def _current_zone_conditions(zone: Zone, unit: ZoneUnit) -> tuple[Condition, ...
 def _accepted_condition(acceptance: ConditionResult, results: Iterable[Condition], generation: int) -> Condition:
     if acceptance.accepted:
         return _project_condition(results, ConditionType.ACCEPTED, generation)
-    return _build_condition(ConditionType.ACCEPTED, acceptance, generation)
+    return build_condition(ConditionType.ACCEPTED, acceptance, generation)
 
 
 def _pending_result(claim: RecordSet, acceptance: ConditionResult, item: UnitRecordSet | None) -> ConditionResult:
@@ -263,7 +265,7 @@ def _project_condition(
 ) -> Condition:
     condition = find_condition(results, kind)
     if condition is None:
-        return _build_condition(kind, default, generation)
+        return build_condition(kind, default, generation)
     return condition.model_copy(update={"observed_generation": generation})
 
 
@@ -275,7 +277,7 @@ def _deletion_condition(
     blocked_reason: str,
 ) -> Condition:
     waits = [
-        f"{len(keys)} {kind} to be {action}: {_format_keys(keys)}"
+        f"{len(keys)} {kind} to be {action}: {format_list(keys, MAX_LISTED_CLAIMS)}"
         for keys, kind, action in (
             (sorted(remaining), "RecordSets", "deleted"),
             (sorted(withdrawals), "RecordWithdrawals", "archived and deleted manually"),
@@ -290,22 +292,7 @@ def _deletion_condition(
     else:
         message = f"Waiting for {'; and for '.join(waits)}. {blocked_reason}".rstrip()
     acceptance = ConditionResult(ConditionStatus.FALSE, Reason.PROVIDER_CHANGE_PENDING, message)
-    return _build_condition(ConditionType.PROGRAMMED, acceptance, zone.meta.generation)
-
-
-def _format_keys(keys: Sequence[ObjectKey]) -> str:
-    more = f" and {len(keys) - MAX_LISTED_CLAIMS} more" if len(keys) > MAX_LISTED_CLAIMS else ""
-    return ", ".join(str(key) for key in keys[:MAX_LISTED_CLAIMS]) + more
-
-
-def _build_condition(kind: ConditionType, acceptance: ConditionResult, generation: int) -> Condition:
-    return Condition(
-        type=kind,
-        status=acceptance.status,
-        observed_generation=generation,
-        reason=acceptance.reason,
-        message=acceptance.message,
-    )
+    return build_condition(ConditionType.PROGRAMMED, acceptance, zone.meta.generation)
 
 
 def _public_data(provider: PrivateProviderData | None) -> ProviderData | None:

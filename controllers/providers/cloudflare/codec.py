@@ -12,11 +12,12 @@ import re
 import unicodedata
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import datetime
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final
 
 from controllers.providers.cloudflare.errors import InvalidResponseError
+from kube.timestamp import parse_time
 from ownership.member import Member
 from zonemodel.name import to_wire
 from zonemodel.records import CORE_TYPES, RecordBodies, RecordType, record_values
@@ -165,17 +166,6 @@ def parse_records(raw: Iterable[object]) -> tuple[CloudflareRecord, ...]:
     if len({each.id for each in records}) != len(records):
         raise InvalidResponseError("Cloudflare API returned two records with the same ID")
     return records
-
-
-def parse_time(text: object) -> datetime | None:
-    """Parse an ISO 8601 timestamp, or return None if it is invalid."""
-    if not isinstance(text, str):
-        return None
-    try:
-        timestamp = datetime.fromisoformat(text.replace("Z", "+00:00"))
-    except ValueError:
-        return None
-    return timestamp if timestamp.tzinfo is not None else timestamp.replace(tzinfo=UTC)
 
 
 def normalize_tag(tag: str) -> str:

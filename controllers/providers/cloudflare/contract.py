@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final, TypeVar
 
-from pydantic import ConfigDict, Field, ValidationError
+from pydantic import Field, ValidationError
 
 from controllers.api.endpoint import (
     DEFAULT_TTL_S,
@@ -42,7 +42,7 @@ from controllers.api.provider import (
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import CODECS, is_valid_id, normalize_tag
 from controllers.providers.cloudflare.config import BINDING, GROUP
-from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
+from controllers.providers.shared.api import CreationPolicy, DeletionPolicy, Payload
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.model import Model
 from zonemodel.records import CORE_TYPES, RecordType
@@ -50,16 +50,9 @@ from zonemodel.records import CORE_TYPES, RecordType
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
 MAX_COMMENT_CHARS: Final = 100
 MAX_TAGS: Final = 20
-MAX_TAG_VALUE_CHARS: Final = 100
 TAG_PATTERN: Final = "^[A-Za-z0-9_-]{1,32}:[^\\r\\n]{0,100}$"
 LINE_PATTERN: Final = "^[^\\r\\n]*$"
 MAX_RECORD_IDS: Final = 1000
-
-
-class Payload(Model):
-    """Base model that rejects unknown fields."""
-
-    model_config = ConfigDict(extra="forbid")
 
 
 class Parameters(Payload):

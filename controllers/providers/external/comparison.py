@@ -22,6 +22,7 @@ from controllers.api.condition import (
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.probe.answer import Answer, AnswerKind
 from controllers.probe.round import ProbeRound
+from kube.text import format_list
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_host_name
 from zonemodel.records import RecordType, encode_bodies
 
@@ -137,7 +138,9 @@ def evaluate_zone_authority(probe_round: ProbeRound) -> ConditionResult:
     answers = probe_round.apex(dns.rdatatype.SOA)
     errors = [*probe_round.errors]
     if omitted := probe_round.unqueried_servers():
-        errors.append(f"the apex NS set includes servers that are not queried: {_format_list(omitted)}")
+        errors.append(
+            f"the apex NS set includes servers that are not queried: {format_list(omitted, MAX_SERVERS_IN_MESSAGE)}"
+        )
     note = f" Warnings: {'; '.join(dict.fromkeys(errors))}." if errors else ""
     if not answers:
         reason = Reason.EXTERNAL_RESOURCE_NOT_FOUND if probe_round.denied else Reason.PROVIDER_UNAVAILABLE
@@ -203,7 +206,7 @@ def _programmed_condition(
         if answer.outcome is AnswerKind.DATA and desired.ttl_s is not None and answer.ttl_s != desired.ttl_s
     ]
     if ttl_mismatches:
-        message += f" TTL: expected {desired.ttl_s}, got {_format_list(ttl_mismatches)}."
+        message += f" TTL: expected {desired.ttl_s}, got {format_list(ttl_mismatches, MAX_SERVERS_IN_MESSAGE)}."
     return _truncate_message(ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message))
 
 
@@ -213,11 +216,9 @@ def _mismatch_condition(
     count = f"{len(affected)} of {queried} servers"
     match match_kind:
         case AnswerMatch.MISMATCH:
-            got = "; ".join(f"{name} {format_answer(answer)}" for name, answer in affected[:MAX_SERVERS_IN_MESSAGE])
-            more = (
-                f" and {len(affected) - MAX_SERVERS_IN_MESSAGE} more" if len(affected) > MAX_SERVERS_IN_MESSAGE else ""
-            )
-            message = f"Expected {format_values(desired.values)}; {count} differ: {got}{more}."
+            answers_text = [f"{name} {format_answer(answer)}" for name, answer in affected]
+            got = format_list(answers_text, MAX_SERVERS_IN_MESSAGE, "; ")
+            message = f"Expected {format_values(desired.values)}; {count} differ: {got}."
             return _truncate_message(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
         case AnswerMatch.NOT_FOUND:
             message = f"Expected {format_values(desired.values)}; not found on {count}: {_format_answers(affected)}."
@@ -269,16 +270,11 @@ def _truncate(text: str, max_chars: int) -> str:
 
 
 def _format_answers(answers: ServerAnswers) -> str:
-    return _format_list([f"{name} {format_answer(answer)}" for name, answer in answers])
+    return format_list([f"{name} {format_answer(answer)}" for name, answer in answers], MAX_SERVERS_IN_MESSAGE)
 
 
 def _format_names(answers: ServerAnswers) -> str:
-    return _format_list([name for name, _ in answers])
-
-
-def _format_list(items: Sequence[str]) -> str:
-    more = f" and {len(items) - MAX_SERVERS_IN_MESSAGE} more" if len(items) > MAX_SERVERS_IN_MESSAGE else ""
-    return ", ".join(items[:MAX_SERVERS_IN_MESSAGE]) + more
+    return format_list([name for name, _ in answers], MAX_SERVERS_IN_MESSAGE)
 
 
 def _truncate_message(condition: ConditionResult) -> ConditionResult:

@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated, Any, Final, TypeVar
 
-from pydantic import ConfigDict, Field, ValidationError
+from pydantic import Field, ValidationError
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
+from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
-from zonemodel.model import Model
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"
 ATOMIC: Final[dict[str, Any]] = {"x-kubernetes-list-type": "atomic"}
@@ -30,10 +30,8 @@ class DeletionPolicy(StrEnum):
     FORGET = "Forget"
 
 
-class Parameters(Model):
+class Parameters(Payload):
     """Parameters of an external ZoneClass."""
-
-    model_config = ConfigDict(extra="forbid")
 
     name_servers: Annotated[
         tuple[str, ...],

@@ -37,7 +37,8 @@ from controllers.api.provider import (
 )
 from controllers.providers.hosted.config import BINDING, PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.dnssec.status import DnssecStatus
-from controllers.providers.hosted.parameters import Parameters, Payload
+from controllers.providers.hosted.parameters import Parameters
+from controllers.providers.shared.api import Payload
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model

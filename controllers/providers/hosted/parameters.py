@@ -12,17 +12,17 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Annotated, Any, Final, Literal
 
 import orjson
-from pydantic import ConfigDict, Field, ValidationError
+from pydantic import Field, ValidationError
 from pydantic_core import ErrorDetails
 
 from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import Address
+from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
-from zonemodel.model import Model
 from zonemodel.name import NAME_PATTERN, Fqdn, OwnerName, relative_to, validate_domain_name, validate_host_name
 from zonemodel.records import MAX_TTL_S
 
@@ -40,12 +40,6 @@ NOTIFY_PATTERN: Final = rf"^({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT}
 DAY_S: Final = 86400
 DEFAULT_MAILBOX: Final = "hostmaster"
 DEFAULT_NEGATIVE_TTL_S: Final = 300
-
-
-class Payload(Model):
-    """Base model that rejects unknown fields."""
-
-    model_config = ConfigDict(extra="forbid")
 
 
 def _string_set_schema(pattern: str, description: str) -> dict[str, Any]:

@@ -52,11 +52,6 @@ def format_name(name: str) -> str:
     return name.replace("*", r"\052").replace("/", r"\057") + "."
 
 
-def names_equal(one: str, other: str) -> bool:
-    """Compare names after normalizing them with `parse_name`."""
-    return parse_name(one) == parse_name(other)
-
-
 def _format_name_octet(octet: int) -> str:
     if 65 <= octet <= 90:
         octet += 32
@@ -255,7 +250,6 @@ CODECS: Final[Mapping[str, Route53Codec]] = {
 
 
 _SIMPLE_ROUTING_FIELDS: Final = frozenset({"Name", "Type", "TTL", "ResourceRecords", "AliasTarget"})
-HOSTED_ZONE_PREFIX: Final = "/hostedzone/"
 
 ApiRecordSet = Mapping[str, Any]
 """A ResourceRecordSet in the format of the AWS SDK."""

@@ -11,7 +11,7 @@ from enum import StrEnum
 from typing import Annotated, Any, Final
 
 import orjson
-from pydantic import ConfigDict, Field, ValidationError
+from pydantic import Field, ValidationError
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.endpoint import (
@@ -47,7 +47,7 @@ from controllers.core.providercontract.field import format_errors
 from controllers.providers.route53.codec import CODECS
 from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
-from controllers.providers.shared.api import VERSION, CreationPolicy, DeletionPolicy, ProviderBinding
+from controllers.providers.shared.api import VERSION, CreationPolicy, DeletionPolicy, Payload, ProviderBinding
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
@@ -75,10 +75,8 @@ class SameNamePolicy(StrEnum):
     DENY = "Deny"
 
 
-class Parameters(Model):
+class Parameters(Payload):
     """Parameters of a Route 53 ZoneClass."""
-
-    model_config = ConfigDict(extra="forbid")
 
     zone_creation_policy: Annotated[
         CreationPolicy,
@@ -193,12 +191,6 @@ def _validate_tags(tags: Mapping[str, str]) -> Iterator[FieldError]:
 HOSTED_ZONE_ID_PATTERN: Final = "^Z[A-Z0-9]{1,31}$"
 DNS_NAME_PATTERN: Final = r"^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$"
 MAX_DNS_NAME_CHARS: Final = 1024
-
-
-class Payload(Model):
-    """Base model that rejects unknown fields."""
-
-    model_config = ConfigDict(extra="forbid")
 
 
 class ZoneAdoption(Payload):

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated, Final, TypeVar
 
-from pydantic import Field
+from pydantic import ConfigDict, Field
 
-from controllers.api.condition import Condition, Conditions, find_condition
+from controllers.api.condition import Condition, Conditions, ConditionStatus, find_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
 from controllers.api.zone_class import ZoneClass
 from kube.objects import ObjectKey
@@ -85,3 +85,15 @@ class DeletionPolicy(StrEnum):
 
     DELETE = "Delete"
     RETAIN = "Retain"
+
+
+def is_ready(identity: ApiObject[SpecT, IdentityStatusT]) -> bool:
+    """Return whether the identity is Ready at its current generation."""
+    ready = current_condition(identity, READY)
+    return ready is not None and ready.status is ConditionStatus.TRUE
+
+
+class Payload(Model):
+    """Base model that rejects unknown fields."""
+
+    model_config = ConfigDict(extra="forbid")

@@ -10,17 +10,17 @@ from collections.abc import Callable
 from enum import StrEnum
 from typing import Annotated, Final
 
-from pydantic import ConfigDict, Field
+from pydantic import Field
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.provider import ValidationRule
 from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.shared.api import Payload
 from controllers.providers.shared.context import DOMAIN_INDEX, SharedInformers
 from kube.objects import ObjectKey
 from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
 from ownership.naming import MAX_OWNER_OCTETS, OwnerID, parse_writer_id
 from ownership.policy import Decision
-from zonemodel.model import Model
 
 OWNER_PATTERN: Final = "^[ -+\\--<>-~]+$"
 """Printable ASCII except the comma and the equals sign, which are separators in ownership markers."""
@@ -48,10 +48,8 @@ class OwnershipMode(StrEnum):
     SNAPSHOT = "Snapshot"
 
 
-class OwnershipParameter(Model):
+class OwnershipParameter(Payload):
     """Record ownership tracking for zones with several writers."""
-
-    model_config = ConfigDict(extra="forbid")
 
     mode: Annotated[
         OwnershipMode,

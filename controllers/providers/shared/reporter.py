@@ -16,6 +16,7 @@ from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
     Reason,
+    build_condition,
     changed_conditions,
     condition_false,
     merge_conditions,
@@ -38,7 +39,6 @@ from controllers.providers.shared.status import (
     StatusUpdate,
     ZoneResult,
     ZoneUnitItem,
-    build_condition,
     build_status_patch,
     compute_statuses,
 )

@@ -20,6 +20,7 @@ from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
     Reason,
+    build_condition,
     condition_false,
     find_condition,
     merge_conditions,
@@ -310,17 +311,6 @@ class _PartStatusBuilder:
             return None
         self.delays.add(delay)
         return delay
-
-
-def build_condition(kind: ConditionType, result: ConditionResult, generation: int) -> Condition:
-    """Build a condition without a transition time, which `merge_conditions` sets."""
-    return Condition(
-        type=kind,
-        status=result.status,
-        observed_generation=generation,
-        reason=result.reason,
-        message=result.message,
-    )
 
 
 def invalid_item_result(error: str) -> ItemResult:

@@ -10,6 +10,7 @@ from typing import Final, Generic, TypeVar
 from controllers.api.condition import Reason, condition_false, condition_unknown
 from controllers.api.group import WRITE_IN_PROGRESS
 from controllers.api.provider import Provider
+from controllers.api.record_withdrawal import ClassBinding
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING, ConvertedClass
@@ -171,3 +172,8 @@ class ItemCache(Generic[ItemT]):
             else self._convert(source, domain)
             for source in part.spec.record_sets
         )
+
+
+def class_binding(view: ZoneUnitView) -> ClassBinding | None:
+    meta = view.zone_class.meta if view.zone_class is not None else None
+    return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None

@@ -40,6 +40,7 @@ from controllers.probe.answer import (
 from controllers.probe.prober import MAX_CNAME_HOPS
 from controllers.probe.round import ProbeRound
 from controllers.providers.shared.ttl_history import address_hints
+from kube.text import format_list
 from kube.timestamp import format_micro_time, format_time
 from zonemodel.model import Model
 from zonemodel.name import Fqdn
@@ -227,7 +228,7 @@ def _evaluate_withdrawn(
         ttl_s = max(state.ttl_s, *(server.ttl_s or 0 for server in publishing))
         message = (
             f"{len(publishing)} of {len(observation.servers)} servers still serve {item.address} "
-            f"for {item.name}: {_format_servers(publishing)}."
+            f"for {item.name}: {format_list([each.server for each in publishing], MAX_SERVERS_IN_MESSAGE)}."
         )
         return _ObservationState(ttl_s=ttl_s), (_F, _R.STILL_PUBLISHED, message)
     if not observation.servers:
@@ -306,11 +307,6 @@ def _build_condition(kind: WithdrawalCondition, result: WithdrawalResult, item: 
     return Condition(
         type=kind, status=status, observed_generation=item.claim_generation, reason=reason, message=message
     )
-
-
-def _format_servers(servers: Sequence[ServerObservation]) -> str:
-    more = f" and {len(servers) - MAX_SERVERS_IN_MESSAGE} more" if len(servers) > MAX_SERVERS_IN_MESSAGE else ""
-    return ", ".join(server.server for server in servers[:MAX_SERVERS_IN_MESSAGE]) + more
 
 
 def _build_evidence(observation: WithdrawalObservation | None, stored: dict[str, Any] | None) -> dict[str, Any] | None:

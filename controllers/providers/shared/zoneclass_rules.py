@@ -11,6 +11,7 @@ from controllers.api.condition import (
     ConditionResult,
     ConditionType,
     Reason,
+    build_condition,
     condition_false,
     condition_unknown,
     merge_conditions,
@@ -24,7 +25,6 @@ from controllers.core.providercontract.field import format_errors
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.reporter import replace_status
-from controllers.providers.shared.status import build_condition
 from controllers.runtime.writes import PatchSequence
 from kube.objects import ObjectKey
 from zonemodel.field import FieldError

@@ -11,6 +11,7 @@ from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurren
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
 from standalone.apiserver.kinds.core import NAMESPACE_FINALIZER
+from standalone.apiserver.kinds.crd import build_condition
 from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.request import NAMESPACE_CONTROLLER, RequestTarget
 from standalone.apiserver.status import ApiError
@@ -142,18 +143,7 @@ def _build_conditions(
         message = f"Some content in the namespace has finalizers remaining: {finalizer_summary}"
         conditions[4] = ("NamespaceFinalizersRemaining", True, "SomeFinalizersRemain", message)
     before = {item["type"]: item for item in previous}
-    return [_build_condition(before.get(item[0]), *item, now) for item in conditions]
-
-
-def _build_condition(
-    previous: JsonObject | None, condition_type: str, is_true: bool, reason: str, message: str, now: str
-) -> JsonObject:
-    status = "True" if is_true else "False"
-    transition_time = previous["lastTransitionTime"] if previous is not None and previous["status"] == status else now
-    return {
-        "type": condition_type,
-        "status": status,
-        "lastTransitionTime": transition_time,
-        "reason": reason,
-        "message": message,
-    }
+    return [
+        build_condition(before.get(kind), kind, "True" if is_true else "False", reason, message, now)
+        for kind, is_true, reason, message in conditions
+    ]

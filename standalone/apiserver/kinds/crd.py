@@ -72,7 +72,7 @@ def _build_status(request: WriteRequest) -> JsonObject:
             established = ("Established", "True", "InitialNamesAccepted", "the initial names have been accepted")
     previous = {item["type"]: item for item in old_status.get("conditions", ())}
     conditions = {
-        item[0]: _build_condition(previous.get(item[0]), *item, request.now) for item in (accepted, established)
+        item[0]: build_condition(previous.get(item[0]), *item, request.now) for item in (accepted, established)
     }
     return {
         "conditions": list((previous | conditions).values()),
@@ -81,7 +81,7 @@ def _build_status(request: WriteRequest) -> JsonObject:
     }
 
 
-def _build_condition(
+def build_condition(
     previous: Mapping[str, Any] | None, condition_type: str, status: str, reason: str, message: str, now: str
 ) -> JsonObject:
     transition_time = previous["lastTransitionTime"] if previous is not None and previous["status"] == status else now

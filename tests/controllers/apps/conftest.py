@@ -19,12 +19,11 @@ from controllers.api.endpoint import (
     EndpointConversion,
     convert_to_standard_records,
 )
-from controllers.api.group import API_VERSION, NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
+from controllers.api.group import API_VERSION, CRDS, NAMESPACES, PROVIDERS, RECORD_SETS, SERVICES, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.registry import AppsConfig
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.gateway_plan import GATEWAYS, HTTP_ROUTES
-from controllers.apps.source.service import SERVICES
 from controllers.manager import Manager, ManagerConfig
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
@@ -36,7 +35,7 @@ from kube.errors import NotFound
 from kube.objects import ObjectKey, ResourceRef
 from standalone.apiserver.server import ApiServer
 from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.install import CRDS, install
+from standalone.up.install import install
 from standalone.up.run import serve_conversions
 from tests.cluster.api import admin_access, allow_manager, installed_api, manager_access_for
 from tests.controllers.apps.gateway_api import definitions

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from controllers.api.group import SERVICES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from kube.config import connect
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness

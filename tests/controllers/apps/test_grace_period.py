@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from controllers.api.group import SERVICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.context import AppContext
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.gateway_plan import GATEWAYS
-from controllers.apps.source.service import SERVICES
 from kube.objects import ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 

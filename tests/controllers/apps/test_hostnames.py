@@ -7,12 +7,11 @@ from pathlib import Path
 import pytest
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.hostnames import Hostnames, partition_hostnames, validate_hostname
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, parse_annotations
 from controllers.apps.source.gateway_plan import GATEWAYS
-from controllers.apps.source.service import SERVICES
 from kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness

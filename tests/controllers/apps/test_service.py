@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
-from controllers.apps.source.service import SERVICES
 from controllers.apps.source.writer import endpoint_key
 from kube.objects import ObjectKey
 from tests.controllers.apps.conftest import NAMESPACE, Harness, WriteBlocker

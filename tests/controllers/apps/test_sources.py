@@ -11,7 +11,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS, EndpointOptions, HostnameSpec
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import CRDS, RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.source.annotations import COMMON_NAMES, PREFIXES, parse_annotations
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS, parse_dns_endpoint, plan_dns_endpoint
@@ -25,13 +25,13 @@ from controllers.apps.source.gateway_plan import (
 )
 from controllers.apps.source.ingress import INGRESSES, parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP, DesiredEndpoint
-from controllers.apps.source.service import SERVICE_SOURCES, SERVICES, ServicePlanner, parse_service
+from controllers.apps.source.service import SERVICE_SOURCES, ServicePlanner, parse_service
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.runtime.recorder import EVENTS
 from kube.errors import Invalid
 from kube.objects import ResourceRef
 from kube.timestamp import utc_now
-from standalone.up.install import CRDS, install
+from standalone.up.install import install
 from tests.cluster.api import allow_manager
 from tests.controllers.apps.conftest import NAMESPACE, Harness, grant
 from tests.controllers.apps.gateway_api import definition

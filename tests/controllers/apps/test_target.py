@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.gateway_plan import GATEWAYS
 from controllers.apps.source.plan import parse_targets
-from controllers.apps.source.service import SERVICES
 from controllers.runtime.recorder import EVENTS
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tools.control_plane import binary_dir

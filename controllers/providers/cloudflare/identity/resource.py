@@ -132,9 +132,3 @@ def evaluate_acceptance(key: ObjectKey, identity: CloudflareIdentity | None) -> 
     if accepted.status is not ConditionStatus.TRUE:
         return condition_false(Reason.INVALID_IDENTITY_REF, f"CloudflareIdentity {key} is not accepted.")
     return FINE
-
-
-def is_ready(identity: CloudflareIdentity) -> bool:
-    """Return whether the identity is Ready at its current generation."""
-    ready = current_condition(identity, READY)
-    return ready is not None and ready.status is ConditionStatus.TRUE

@@ -26,7 +26,6 @@ from controllers.providers.cloudflare.codec import CloudflareZone, is_valid_id
 from controllers.providers.cloudflare.config import CloudflareConfig, Intervals
 from controllers.providers.cloudflare.contract import Parameters, ZoneAdoption, parse_payload
 from controllers.providers.cloudflare.errors import CloudflareError, InvalidTokenError, NotFoundError, RateLimitedError
-from controllers.providers.cloudflare.identity.resource import is_ready
 from controllers.providers.cloudflare.session import Account, AccountRegistry
 from controllers.providers.cloudflare.zoneclass.rules import ZoneClassResolver
 from controllers.providers.cloudflare.zoneunit.batch import SaveIntents
@@ -59,7 +58,7 @@ from controllers.providers.cloudflare.zoneunit.zone import (
     recorded_account_id,
     zone_data,
 )
-from controllers.providers.shared.api import DeletionPolicy, identity_key
+from controllers.providers.shared.api import DeletionPolicy, identity_key, is_ready
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.ownership import OWNED_BY_ANOTHER_ZONE, ZoneOwners

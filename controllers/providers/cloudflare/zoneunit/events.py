@@ -51,15 +51,13 @@ class ProviderEvents:
 
     def _emit_record_set_event(self, zone: ObjectKey, claim: ObjectKey, reason: str, message: str) -> None:
         regarding = ObjectReference(RECORD_SETS.api_version, RECORD_SETS.kind, claim.namespace, claim.name)
-        self._recorder.event(regarding, EventType.NORMAL, reason, message, _zone_reference(zone))
+        self._recorder.event(regarding, EventType.NORMAL, reason, message, ObjectReference.from_key(ZONES, zone))
 
     def _emit_zone_event(self, main: ZoneUnit, reason: str, message: str) -> None:
         regarding = ObjectReference.from_meta(ZONE_UNITS, main.meta)
-        self._recorder.event(regarding, EventType.NORMAL, reason, message, _zone_reference(main.spec.zone.ref.key))
-
-
-def _zone_reference(key: ObjectKey) -> ObjectReference:
-    return ObjectReference(ZONES.api_version, ZONES.kind, key.namespace, key.name)
+        self._recorder.event(
+            regarding, EventType.NORMAL, reason, message, ObjectReference.from_key(ZONES, main.spec.zone.ref.key)
+        )
 
 
 def _count_changes(change: Change) -> Mapping[str, int]:

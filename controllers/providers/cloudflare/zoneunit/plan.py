@@ -53,7 +53,6 @@ class ObservedRecords:
 NOT_ALLOWED: Final = "The Zone no longer allows this RecordSet. Its Cloudflare records are left unchanged."
 DUPLICATE: Final = "Another RecordSet of the zone has the same name and type."
 OUTCOME_UNKNOWN: Final = "Waiting because an earlier request with an unknown outcome may still create records."
-ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})
 ALL_TYPES: Final = frozenset(RecordType)
 
 _CONFLICTING_TYPES: Final[dict[RecordType, frozenset[RecordType]]] = {

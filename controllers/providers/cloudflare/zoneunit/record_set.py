@@ -9,13 +9,13 @@ from datetime import timedelta
 from typing import Final
 
 from controllers.api.condition import (
+    PROGRAMMED,
     ConditionResult,
-    ConditionStatus,
     ConditionType,
     Reason,
     condition_false,
     condition_unknown,
-    find_condition,
+    is_condition_true,
 )
 from controllers.api.replacement import find_replacements
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnitStatus
@@ -44,7 +44,6 @@ from controllers.providers.cloudflare.zoneunit.plan import (
     types_conflict,
 )
 from controllers.providers.cloudflare.zoneunit.state import DesiredRecordSet, Intents, RejectedChange, ZoneCache
-from controllers.providers.cloudflare.zoneunit.zone import PROGRAMMED
 from controllers.providers.shared.status import ItemResult, invalid_item_result
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from kube.objects import ObjectKey
@@ -267,8 +266,7 @@ def _was_programmed(plan: ItemPlan, entry: UnitRecordSetStatus | None) -> bool:
     source = plan.item.source
     if entry is None or source.deletion_requested or entry.observed_generation != source.observed_generation:
         return False
-    observed = find_condition(entry.conditions, ConditionType.PROGRAMMED)
-    return observed is not None and observed.status is ConditionStatus.TRUE
+    return is_condition_true(entry.conditions, ConditionType.PROGRAMMED)
 
 
 def recorded_ids(entry: UnitRecordSetStatus | None) -> tuple[str, ...]:

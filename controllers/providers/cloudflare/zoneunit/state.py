@@ -25,7 +25,6 @@ from controllers.providers.cloudflare.codec import (
     RecordFields,
     format_records,
     normalize_tag,
-    parse_time,
 )
 from controllers.providers.cloudflare.contract import (
     PROXIABLE_TYPES,
@@ -42,7 +41,7 @@ from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.view import ItemCache, ZoneUnitView, gather_zone_unit
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
-from kube.timestamp import format_micro_time
+from kube.timestamp import format_micro_time, parse_time
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
 from zonemodel.records import RecordType, body_field
 

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false
+from controllers.api.condition import ACCEPTED, PROGRAMMED, ConditionResult, Reason, condition_false
 from controllers.api.zone_unit import UnitZone, ZoneUnitStatus
 from controllers.providers.cloudflare.codec import FULL_ZONE_TYPE, CloudflareZone, is_valid_id
 from controllers.providers.cloudflare.contract import Parameters, ZoneAdoption, parse_payload
@@ -19,7 +19,6 @@ from controllers.providers.cloudflare.zoneunit.state import Intents
 from controllers.providers.shared.api import CreationPolicy
 from controllers.providers.shared.status import ProviderFields
 
-PROGRAMMED: Final = ConditionResult(ACCEPTED.status, Reason.PROGRAMMED)
 USABLE_STATUSES: Final = frozenset({"pending", "active"})
 MOVED: Final = "moved"
 CREATION_DENIED: Final = "The ZoneClass does not allow creating zones. Set spec.adoption.zoneID to adopt one."

@@ -38,6 +38,7 @@ from controllers.providers.shared.ttl_history import ANY_ADDRESS, RESOLVING_TYPE
 from controllers.providers.shared.view import (
     ZoneUnitPhase,
     ZoneUnitView,
+    class_binding,
     determine_phase,
     evaluate_unit_class,
     gather_zone_unit,
@@ -286,11 +287,6 @@ def build_probe_plan(view: ZoneUnitView, main: ZoneUnit, settings: ProbeSettings
         timeout_s=settings.timeout_s,
         stamp=trigger,
     )
-
-
-def class_binding(view: ZoneUnitView) -> ClassBinding | None:
-    meta = view.zone_class.meta if view.zone_class is not None else None
-    return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None
 
 
 def setup_zone_unit_controller(

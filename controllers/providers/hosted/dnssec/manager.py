@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from dns.dnssecalgs.base import GenericPrivateKey
 
-from controllers.api.condition import Reason, condition_false
+from controllers.api.condition import PROGRAMMED, Reason, condition_false
 from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.keys import (
@@ -49,7 +49,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     RecordKey,
     SnapshotHistory,
 )
-from controllers.providers.hosted.zoneunit.status import PROGRAMMED, compute_rollout
+from controllers.providers.hosted.zoneunit.status import compute_rollout
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.context import ControllerContext
 from controllers.runtime.metrics import DNSSEC_ERROR, SIGNATURE_EXPIRY

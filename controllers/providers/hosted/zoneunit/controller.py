@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
@@ -70,7 +71,7 @@ class ZoneUnitReconciler:
         writer = HostedZoneWriter(client)
         self._publisher = SnapshotPublisher(writer, self._mutations, context.wall_clock, context.now)
         delays_s = {StatusDelay.PENDING: intervals.pending_s, StatusDelay.OUTAGE: intervals.outage_s}
-        self._reporter = StatusReporter(context, delays_s, _hosted_zone_reference)
+        self._reporter = StatusReporter(context, delays_s, partial(ObjectReference.from_key, HOSTED_ZONES))
         self._caches: dict[ObjectKey, ZoneCache] = {}
         self._withdrawals = WithdrawalObserver(scheduler)
 
@@ -179,13 +180,9 @@ class ZoneUnitReconciler:
     def _emit_event(self, part: ZoneUnit, reason: str, message: str) -> None:
         regarding, related = (
             ObjectReference.from_meta(ZONE_UNITS, part.meta),
-            _hosted_zone_reference(part.spec.zone.ref.key),
+            ObjectReference.from_key(HOSTED_ZONES, part.spec.zone.ref.key),
         )
         self._context.recorder.event(regarding, EventType.NORMAL, reason, message, related)
-
-
-def _hosted_zone_reference(key: ObjectKey) -> ObjectReference:
-    return ObjectReference(HOSTED_ZONES.api_version, HOSTED_ZONES.kind, key.namespace, key.name)
 
 
 def setup_zone_unit_controller(

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from controllers.api.condition import ConditionResult, ConditionStatus, Reason, condition_false
+from controllers.api.condition import PROGRAMMED, ConditionResult, ConditionStatus, Reason, condition_false
 from controllers.api.replacement import replacement_blocked
 from controllers.providers.hosted.zoneunit.dangling import DANGLING_TARGET
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
@@ -25,10 +25,10 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 from controllers.providers.hosted.zoneunit.view import ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.status import ItemResult, ZoneResult, invalid_item_result
 from kube.objects import ObjectKey
+from kube.text import format_list
 from zonemodel.hosted_zone import ServerState, ServerStatus
 
 MAX_SERVERS_IN_MESSAGE: Final = 5
-PROGRAMMED: Final = ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED)
 ZONE_PROGRAMMED: Final = ConditionResult(
     ConditionStatus.TRUE, Reason.PROGRAMMED, "Every live name server serves the zone."
 )
@@ -83,13 +83,8 @@ class RolloutStatus:
         if condition is not PENDING:
             return condition
         if self.lagging:
-            more = (
-                f" and {len(self.lagging) - MAX_SERVERS_IN_MESSAGE} more"
-                if len(self.lagging) > MAX_SERVERS_IN_MESSAGE
-                else ""
-            )
-            names = ", ".join(self.lagging[:MAX_SERVERS_IN_MESSAGE])
-            return condition_false(Reason.PROVIDER_CHANGE_PENDING, f"Waiting for name server {names}{more}.")
+            names = format_list(self.lagging, MAX_SERVERS_IN_MESSAGE)
+            return condition_false(Reason.PROVIDER_CHANGE_PENDING, f"Waiting for name server {names}.")
         message = f"Only {self.live} of the {self.min_ready} name servers required by minReadyServers are live."
         return condition_false(Reason.PROVIDER_CHANGE_PENDING, message)
 

@@ -22,6 +22,7 @@ from controllers.providers.hosted.zoneunit.status import RolloutStatus
 from controllers.providers.hosted.zoneunit.ttl_history import binding_hints, read_ttl_history, record_addresses
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject
 from controllers.providers.shared.ttl_history import BINDING_TYPES
+from controllers.providers.shared.view import class_binding
 from controllers.providers.shared.withdrawal import (
     ServerObservation,
     WithdrawalObservation,
@@ -144,7 +145,7 @@ class WithdrawalObserver:
         items = [item for item in main.spec.withdrawals if item.allowed]
         if not items:
             self.forget(view)
-            return build_withdrawal_statuses(main.spec.withdrawals, previous, _class_binding(view), {}, now)
+            return build_withdrawal_statuses(main.spec.withdrawals, previous, class_binding(view), {}, now)
         previous = tuple(previous)
         if view.key not in self._stale:
             self._stale[view.key] = _stale_claims(previous, published.history.serial)
@@ -154,7 +155,7 @@ class WithdrawalObserver:
         removed = self._removed[view.key] = self._removed_claims(
             view.key, ttls_s, published.rollout, snapshot_known=zone is not None
         )
-        trigger = _ProbeTrigger(_class_binding(view), frozenset(ttls_s), removed)
+        trigger = _ProbeTrigger(class_binding(view), frozenset(ttls_s), removed)
         plan = ProbePlan(domain, tuple(dict.fromkeys(map(probe_key_for, items))), servers=view.endpoints, stamp=trigger)
         probed = self._scheduler.request(view.key, plan) if view.endpoints else None
         observations = {}
@@ -175,7 +176,7 @@ class WithdrawalObserver:
                 for item, observation in found
                 if observation is not None
             }
-        return build_withdrawal_statuses(main.spec.withdrawals, previous, _class_binding(view), observations, now)
+        return build_withdrawal_statuses(main.spec.withdrawals, previous, class_binding(view), observations, now)
 
     def forget(self, view: HostedView) -> None:
         """Stop probing a zone and drop its cached state."""
@@ -270,8 +271,3 @@ def _apply_snapshot(
             yield ServerObservation(observation.server, "BEHIND", answered=False)
         else:
             yield observation
-
-
-def _class_binding(view: HostedView) -> ClassBinding | None:
-    meta = view.zone_class.meta if view.zone_class is not None else None
-    return ClassBinding(uid=meta.uid, generation=meta.generation) if meta is not None else None

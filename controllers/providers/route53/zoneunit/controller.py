@@ -13,13 +13,13 @@ import structlog
 
 from controllers.api.condition import (
     ACCEPTED,
+    PROGRAMMED,
     ConditionResult,
-    ConditionStatus,
     ConditionType,
     Reason,
     condition_false,
     condition_unknown,
-    find_condition,
+    is_condition_true,
 )
 from controllers.api.group import RECONCILE_REQUEST
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit, ZoneUnitStatus
@@ -36,7 +36,6 @@ from controllers.providers.route53.zoneunit.events import ProviderEvents
 from controllers.providers.route53.zoneunit.ownership import OwnershipRegistry, delete_ownership_records
 from controllers.providers.route53.zoneunit.record_set import (
     IDENTITY_NOT_READY,
-    PROGRAMMED,
     RecordSetSyncer,
     RecordSetSyncResult,
     Results,
@@ -56,7 +55,7 @@ from controllers.providers.route53.zoneunit.state import (
     parse_record_set_state,
 )
 from controllers.providers.route53.zoneunit.zone import RETAINED_BY_POLICY, HostedZoneSyncer, ZoneSyncResult
-from controllers.providers.shared.api import READY, DeletionPolicy, current_condition
+from controllers.providers.shared.api import READY, DeletionPolicy, current_condition, is_ready
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.ownership import ZoneOwners
@@ -168,12 +167,6 @@ def hosted_zone_key(ctx: ReconcileContext, resolved_class: ResolvedZoneClass) ->
     return request, ctx.state.hosted_zone_id, zone.domain_name, repr(zone.adoption), resolved_class.parameters, spec
 
 
-def is_ready(identity: Route53Identity) -> bool:
-    """Return whether the identity is Ready at its current generation."""
-    ready = current_condition(identity, READY)
-    return ready is not None and ready.status is ConditionStatus.TRUE
-
-
 def skipped_result(
     ctx: ReconcileContext, accepted: ConditionResult, programmed: ConditionResult, requeue_s: float
 ) -> ReconcileResult:
@@ -217,8 +210,7 @@ def _parse_record_states(
 
 
 def _is_programmed(entry: UnitRecordSetStatus) -> bool:
-    condition = find_condition(entry.conditions, ConditionType.PROGRAMMED)
-    return condition is not None and condition.status is ConditionStatus.TRUE
+    return is_condition_true(entry.conditions, ConditionType.PROGRAMMED)
 
 
 _log = structlog.get_logger(__name__)

@@ -8,7 +8,7 @@ from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.route53.zoneunit.state import ZoneOperation
 from controllers.runtime.recorder import EventRecorder, EventType
-from kube.objects import ObjectKey, ObjectReference, ResourceRef
+from kube.objects import ObjectKey, ObjectReference
 
 ZONE_SUBMITTED: Final = "Route53HostedZoneChangeSubmitted"
 ZONE_IN_SYNC: Final = "Route53HostedZoneChangeInSync"
@@ -25,7 +25,7 @@ class ProviderEvents:
     def __init__(self, recorder: EventRecorder, zone: UnitZone) -> None:
         self._recorder = recorder
         self._domain = zone.domain_name
-        self._zone = _reference(ZONES, zone.ref.key)
+        self._zone = ObjectReference.from_key(ZONES, zone.ref.key)
 
     def zone_submitted(self, operation: ZoneOperation, zone_id: str, change_id: str) -> None:
         message = f"{operation} of hosted zone {zone_id} for {self._domain} was submitted as change {change_id}."
@@ -65,8 +65,6 @@ class ProviderEvents:
         self._recorder.event(self._zone, EventType.NORMAL, reason, message)
 
     def _emit_record_set_event(self, record_set: ObjectKey, reason: str, message: str) -> None:
-        self._recorder.event(_reference(RECORD_SETS, record_set), EventType.NORMAL, reason, message, self._zone)
-
-
-def _reference(ref: ResourceRef, key: ObjectKey) -> ObjectReference:
-    return ObjectReference(ref.api_version, ref.kind, key.namespace, key.name)
+        self._recorder.event(
+            ObjectReference.from_key(RECORD_SETS, record_set), EventType.NORMAL, reason, message, self._zone
+        )

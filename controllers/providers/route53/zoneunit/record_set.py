@@ -12,8 +12,8 @@ from typing import Final
 
 from controllers.api.condition import (
     ACCEPTED,
+    PROGRAMMED,
     ConditionResult,
-    ConditionStatus,
     Reason,
     condition_false,
     condition_unknown,
@@ -53,7 +53,6 @@ Results = dict[ObjectKey, ItemResult]
 ReportFunc = Callable[[Results, ProviderState], Awaitable[None]]
 """Writes results and intents to the ZoneUnit status before a batch is sent."""
 
-PROGRAMMED: Final = ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED)
 IDENTITY_NOT_READY: Final = condition_false(
     Reason.PROVIDER_IDENTITY_NOT_READY,
     "Changes to Route 53 are paused until the ZoneClass's Route53Identity is ready.",

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.condition import ACCEPTED
+from controllers.api.condition import ACCEPTED, PROGRAMMED
 from controllers.api.zone_unit import ZoneUnitStatus
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
@@ -19,7 +19,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     build_layout,
     changed_keys,
 )
-from controllers.providers.hosted.zoneunit.status import PENDING, PROGRAMMED, RolloutStatus, build_item_results
+from controllers.providers.hosted.zoneunit.status import PENDING, RolloutStatus, build_item_results
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.status import StatusDelay, StatusUpdate, ZoneResult, compute_statuses
 from tests.controllers.providers.hosted.builders import NOW, header, manifest, single_item, unit

@@ -14,7 +14,6 @@ from controllers.providers.route53.codec import (
     fingerprint,
     format_name,
     format_values,
-    names_equal,
     parse_name,
     parse_record,
     parse_value,
@@ -37,8 +36,8 @@ PRINTABLE = st.text(st.characters(min_codepoint=0x20, max_codepoint=0x7E), min_s
 def test_escaped_and_literal_wildcards_are_equal() -> None:
     assert parse_name("\\052.Platform2.test.") == parse_name("*.platform2.test") == "*.platform2.test"
     assert format_name("*.platform2.test") == "\\052.platform2.test."
-    assert names_equal("\\052.a.test", "*.A.test.")
-    assert not names_equal("a\\056b.test", "a.b.test")
+    assert parse_name("\\052.a.test") == parse_name("*.A.test.")
+    assert parse_name("a\\056b.test") != parse_name("a.b.test")
 
 
 @given(st.lists(OCTETS, min_size=1, max_size=4))

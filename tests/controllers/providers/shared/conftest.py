@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from controllers.api.crd import build_crd
-from controllers.api.group import API_VERSION, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import API_VERSION, CRDS, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.manager import Manager, ManagerConfig
 from controllers.providers.registration import ProviderOptions
 from kube.client import Client
@@ -20,7 +20,7 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
 from standalone.up.config import SYSTEM_NAMESPACE
-from standalone.up.install import CRDS, install
+from standalone.up.install import install
 from tests.controllers.providers.shared.example_provider import (
     BINDING,
     KINDS,

@@ -8,6 +8,7 @@ import pytest
 
 from controllers.api.condition import (
     ACCEPTED,
+    PROGRAMMED,
     ConditionResult,
     ConditionStatus,
     Reason,
@@ -16,7 +17,7 @@ from controllers.api.condition import (
 )
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit, ZoneUnitStatus
 from controllers.providers.hosted.zoneunit.snapshot import build_desired
-from controllers.providers.hosted.zoneunit.status import PENDING, PROGRAMMED, UNAVAILABLE
+from controllers.providers.hosted.zoneunit.status import PENDING, UNAVAILABLE
 from controllers.providers.shared.status import (
     ItemResult,
     StatusDelay,
