@@ -17,13 +17,13 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Final
 
-from bench.name_server import free_port
 from bench.report import Measurement
 from bench.workload import apply_zones, wait_until_programmed
 from kube.config import connect
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
 from standalone.up.install import install, publish_server_endpoint
 from tools.control_plane import run_control_plane
+from tools.ports import free_port
 
 ZONES: Final = 100
 RECORDS_PER_ZONE: Final = 100

@@ -11,7 +11,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from bench.name_server import LOAD_CORE, SERVER_CORE, ServerProcess, free_port
+from bench.name_server import LOAD_CORE, SERVER_CORE, ServerProcess
+from tools.ports import free_port
 
 CRATE_DIR = Path(__file__).resolve().parent / "generator"
 

@@ -22,6 +22,7 @@ from typing import Final
 from bench import coredns
 from bench.dns_zone import ORIGIN
 from bench.queries import PROXY_HEADER
+from tools.ports import free_port
 from zonemodel.name import to_wire
 
 SERVER_CORE: Final = 0
@@ -230,17 +231,6 @@ def run_server(server: NameServer, directory: Path, zone: Path, owner: str = "")
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait(STOP_TIMEOUT_S)
-
-
-def free_port() -> int:
-    """Return a port that is free for both TCP and UDP."""
-    while True:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp, socket.socket() as tcp:
-            udp.bind(("127.0.0.1", 0))
-            port: int = udp.getsockname()[1]
-            with suppress(OSError):
-                tcp.bind(("127.0.0.1", port))
-                return port
 
 
 def _wait_until_ready(server: NameServer, port: int, process: subprocess.Popen[bytes], log: Path, owner: str) -> None:

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Final
 
 from bench.dns_zone import ADDRESSES, ORIGIN, write_zone
-from bench.name_server import BIND, DNS_API, LOAD_CORE, NSD, NameServer, free_port, run_server, scratch_directory
+from bench.name_server import BIND, DNS_API, LOAD_CORE, NSD, NameServer, run_server, scratch_directory
 from bench.report import Measurement, chart_point, median
 from tools.certificates import write_certificate
+from tools.ports import free_port
 
 ROUNDS: Final = 3
 

@@ -51,7 +51,7 @@ class ControlPlane:
         self.folder = folder
         self.audit_log = audit_log or folder / "audit.log"
         self.token = secrets.token_hex(16)
-        self.port, etcd_port, peer_port = free_ports(3)
+        self.port, etcd_port, peer_port = free_port(), free_port(), free_port()
         self.kubeconfig = folder / "kubeconfig"
         self._etcd_url = f"http://{HOST}:{etcd_port}"
         self._authority = CertificateAuthority()
@@ -226,10 +226,6 @@ def binary_dir() -> Path | None:
     """Return the control plane binary directory from DNS_API_KUBE_PROGRAMS, or None if it is unset."""
     named = os.environ.get("DNS_API_KUBE_PROGRAMS")
     return Path(named).absolute() if named else None
-
-
-def free_ports(count: int) -> list[int]:
-    return [free_port() for _ in range(count)]
 
 
 def _base64(text: str) -> str:

@@ -21,8 +21,8 @@ from standalone.up.config import SERVER_NAME
 from tests.cli.command import run_process, spawn
 from tests.cli.conftest import Up
 from tests.controllers.core.webhook.test_handler import review
-from tests.product.product import free_port
 from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.ports import free_port
 
 ZONES = "/validate/dns.appthrust.io/v1alpha1/zones"
 

@@ -25,8 +25,9 @@ from kube.config import connect
 from tests.cli.command import ROOT, TIMEOUT_S, Cli
 from tests.cli.conftest import Up
 from tests.cli.manifest import config_map, to_yaml, zone
-from tests.product.product import Product, free_port
+from tests.product.product import Product
 from tests.standalone.rest_client import RestClient, authenticated_session
+from tools.ports import free_port
 
 ZONES = "/apis/dns.appthrust.io/v1alpha1/namespaces/default/zones"
 # A Blob without a type is sent without Content-Type, so the browser makes no preflight request.

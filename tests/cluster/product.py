@@ -24,8 +24,9 @@ from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
 from tests.product.product import Product
 from tools.chart import NAMESPACE
-from tools.control_plane import START_TIMEOUT_S, ControlPlane, free_ports
+from tools.control_plane import START_TIMEOUT_S, ControlPlane
 from tools.polling import poll_until
+from tools.ports import free_port
 from tools.process import ManagedProcess
 
 ENTRY: Final = (sys.executable, "-m", "cli.main")
@@ -106,7 +107,7 @@ class ClusterProduct(Product):
         with ThreadPoolExecutor(1) as thread:  # The calling thread may already run an event loop.
             thread.submit(asyncio.run, self._publish_endpoints()).result()
         installation.enable_admission()
-        webhook_port, http_port = free_ports(2)
+        webhook_port, http_port = free_port(), free_port()
         self._http_ports = [http_port]
         installation.publish_webhook_endpoints(webhook_port)
         args = [each for each in self._options if each not in ONLY_UP]
@@ -117,7 +118,7 @@ class ClusterProduct(Product):
         folder = self.log.parent
         gateways = []
         if any(each.startswith("--update-gateway=") for each in servers):
-            dns_port, http_port = free_ports(2)
+            dns_port, http_port = free_port(), free_port()
             self._http_ports.append(http_port)
             servers.append(f"--update-gateway=localhost:{dns_port}")
             command = [*ENTRY, *installation.update_gateway_args(dns_port, http_port)]

@@ -17,7 +17,7 @@ from tests.product.availability.cluster import Cluster, RealApi, run_cluster, wa
 from tests.product.availability.publications import watch_publications
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness
-from tools.control_plane import free_ports
+from tools.ports import free_port
 
 pytestmark = pytest.mark.slow
 
@@ -46,7 +46,7 @@ class WebhookCluster:
 
     async def start_manager(self, name: str, *, publish: bool = True) -> None:
         """Start a manager and, if `publish` is set, add it to the webhook Service."""
-        (self._ports[name],) = free_ports(1)
+        self._ports[name] = free_port()
         words = await asyncio.to_thread(self._installation.manager_args, name, self._ports[name])
         self.cluster.start_manager(name, words=words)
         if publish:

@@ -26,11 +26,11 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.helm.chart import PROVIDERS, container, only_providers
 from tests.helm.rbac import Permission, granted_permissions
 from tests.helm.rbac_proxy import RbacProxy, background_loop, write_kubeconfig
-from tests.product.product import free_port
 from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, NAMESPACE, Manifest, render
+from tools.ports import free_port
 
 SETTINGS = (*only_providers(*PROVIDERS), "manager.log.level=debug")
 SERVER = "dns-api-server-0"

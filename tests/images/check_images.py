@@ -19,9 +19,9 @@ import pytest
 
 from tests.cli.command import Process, spawn
 from tests.helm.chart import ALL_ENABLED, container, find_object
-from tests.server.process import free_port
 from tests.server.threaded_server import ZONES
 from tools.chart import render
+from tools.ports import free_port
 
 # `buildah run` ignores ENTRYPOINT and has no read-only mode, so the image is entered directly.
 ENTER = """

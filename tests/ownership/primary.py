@@ -19,8 +19,8 @@ import dns.rdatatype
 import dns.tsig
 
 from ownership.backends.rfc2136 import Rfc2136Backend
-from tests.server.process import free_port
 from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET, Daemon, Role
+from tools.ports import free_port
 from zonemodel.name import Fqdn
 
 ZONE = Fqdn("example.com")

@@ -22,8 +22,8 @@ from ownership.state import read_state
 from ownership.view import OwnerKind, read_ownership
 from tests.ownership import golden
 from tests.ownership.primary import KEY, KINDS, ZONE, Primary, is_update, lossy, run_primary
-from tests.server.process import free_port
 from tests.server.transfer.daemon import ALGORITHM, KEY_NAME
+from tools.ports import free_port
 from zonemodel.name import Fqdn
 
 PROD, TEST = OwnerID("prod"), OwnerID("test")

@@ -12,7 +12,7 @@ from typing import IO
 
 from tests.server.client import DnsClient
 from tools.fork import ForkedCommand
-from tools.ports import free_port as free_port
+from tools.ports import free_port
 
 ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0

@@ -11,10 +11,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from tests.product.product import ROOT, free_port
+from tests.product.product import ROOT
 from tests.server.client import DnsClient
 from tools.fork import ForkedCommand
 from tools.polling import poll_until
+from tools.ports import free_port
 
 END_S = 20.0
 HTTP_S = 5.0

@@ -29,10 +29,11 @@ from tests.helm.lifecycle import load_balancer
 from tests.product.claim import ZONE, claim, zone, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
-from tests.product.product import Product, free_port
+from tests.product.product import Product
 from tests.product.run import run_product
 from tests.server.transfer.daemon import HOST, KEY_NAME, Knot, Role
 from tools.polling import poll_until
+from tools.ports import free_port
 
 WWW, MAIL, LATER = claim("www", "A", "192.0.2.1"), claim("mail", "A", "192.0.2.2"), claim("later", "A", "192.0.2.3")
 LOSER = claim("www", "A", "192.0.2.66").manifest(name="a-loser")

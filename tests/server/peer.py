@@ -14,7 +14,7 @@ import dns.message
 import dns.query
 
 from tests.server.client import DnsClient
-from tests.server.process import free_port
+from tools.ports import free_port
 
 HOST = "127.0.0.1"
 START_TIMEOUT_S = 60.0

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.server.process import ROOT, free_port
+from tests.server.process import ROOT
+from tools.ports import free_port
 
 DATA = Path(os.environ.get("DNS_API_DATA", "/nonexistent"))
 

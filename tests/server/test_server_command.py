@@ -26,9 +26,10 @@ from server.listening.sockets import wildcard_addresses
 from tests.server.certificate import NAME, client_context, write_certificate
 from tests.server.client import DnsClient
 from tests.server.edns import COOKIE, KEEPALIVE, NSID, exchange_options
-from tests.server.process import ROOT, free_port, run_server_process
+from tests.server.process import ROOT, run_server_process
 from tests.server.threaded_server import ZONES
 from tools.fork import ForkedCommand
+from tools.ports import free_port
 
 START_S = 60.0
 

@@ -23,7 +23,8 @@ from server.config import Address, Limits, ServerConfig, ZoneFile
 from server.listening.sockets import ListenError
 from tests.server.async_server import ANY_PORT, query_rdata, query_server, run_server, wait_until
 from tests.server.client import DnsClient, framed, read_framed
-from tests.server.process import ROOT, ServerProcess, free_port, run_server_process
+from tests.server.process import ROOT, ServerProcess, run_server_process
+from tools.ports import free_port
 
 
 def zone_text(address: str, serial: int = 1) -> str:

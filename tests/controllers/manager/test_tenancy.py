@@ -22,7 +22,7 @@ from tests.controllers.core.webhook.test_handler import review
 from tests.controllers.core.webhook.test_malformed_input import HUGE, put
 from tests.controllers.manager.harness import Harness, wait_until
 from tests.effort import effort
-from tests.server.process import free_port
+from tools.ports import free_port
 
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 # Keyed by a spec field that identifies the kind.

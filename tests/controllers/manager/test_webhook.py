@@ -19,7 +19,7 @@ from tests.controllers.core.webhook.build import Manifest, record_set, zone, zon
 from tests.controllers.core.webhook.test_handler import review
 from tests.controllers.manager.corpus import reviews
 from tests.controllers.manager.harness import SYSTEM_NAMESPACE, Harness, wait_until
-from tests.server.process import free_port
+from tools.ports import free_port
 
 KINDS = {each.kind: each for each in (ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS)}
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"

@@ -18,7 +18,7 @@ import dns.exception
 import dns.message
 
 from controllers.probe.address import Address
-from tools.ports import free_port as free_port
+from tools.ports import free_port
 
 START_S = 60.0
 END_S = 30.0

@@ -25,10 +25,10 @@ from standalone.up.kubeconfig import write_kubeconfig
 from tests.cluster.audit import new_log_path
 from tests.cluster.installation import Installation, host_address
 from tests.product.availability import small_history
-from tests.product.product import free_port
 from tests.product.server_process import ServerProcess
 from tools.control_plane import ControlPlane, binary_dir
 from tools.polling import poll_until
+from tools.ports import free_port
 from tools.process import ManagedProcess
 
 LEASE = "dns-api-manager"

@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.server.process import free_port
+from tools.ports import free_port
 
 SECRET = "c2VjcmV0IG9mIHRyYW5zZmVycyBpbiB0ZXN0cyBvbmx5"
 KEY_NAME = "transfer.test"

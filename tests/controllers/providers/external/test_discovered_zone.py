@@ -6,8 +6,9 @@ from pathlib import Path
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.providers.external.config import ExternalConfig
-from tests.controllers.probe.reference_servers import free_port, run_reference_server, zone_text
+from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
+from tools.ports import free_port
 
 PARENT, FIRST, SECOND = "127.0.2.1", "127.0.2.2", "127.0.2.3"
 
