@@ -22,7 +22,7 @@ from kube.client import Client
 from kube.discovery import Discovery
 from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
-from kube.timestamp import format_time, utc_now
+from kube.timestamp import format_now
 
 
 class PlanFormat(StrEnum):
@@ -64,7 +64,7 @@ async def _plan(
     settings: ApplyOptions,
     output: PlanFormat,
 ) -> int:
-    dry_run = DryRun(await list_objects(client), settings, format_time(utc_now()))
+    dry_run = DryRun(await list_objects(client), settings, format_now())
     for ref, message in dry_run.unreadable:
         if ref is ZONE_UNITS:
             raise CommandError(f"{message}; cannot compute a plan without this ZoneUnit")

@@ -23,7 +23,7 @@ from controllers.api.zone_history import DELETED_BY_ANNOTATION
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
-from kube.timestamp import format_time, utc_now
+from kube.timestamp import format_now
 from kube.watch import WatchScope, list_and_watch
 from zonemodel.name import OwnerName
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
@@ -192,7 +192,7 @@ async def plan_changes(client: Client, changes: Sequence[Change]) -> PlanReport 
     from cli.plan.report import PlanReport
     from controllers.core.zoneunit.dry_run import make_plan
 
-    checked, now = [await _write(client, each, dry_run=True) for each in changes], format_time(utc_now())
+    checked, now = [await _write(client, each, dry_run=True) for each in changes], format_now()
     try:
         before = DryRun(await list_objects(client), ApplyOptions(""), now).before
     except Forbidden:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar
 
 from kube.client import Client
-from kube.errors import Conflict, Invalid, KubeError
+from kube.errors import Conflict, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from zonemodel.model import Model
 
@@ -75,6 +75,17 @@ async def send_patches(client: Client, sequences: Iterable[PatchSequence]) -> No
                     patch = sequence.send(updated["metadata"]["resourceVersion"])
 
     await run_concurrently(map(send, sequences))
+
+
+async def delete_unchanged(client: Client, ref: ResourceRef, meta: ObjectMeta) -> bool:
+    """Delete an object and return whether it existed. Raises Conflict if it has changed since it was read."""
+    try:
+        await client.delete(
+            ref, namespace=meta.namespace, name=meta.name, uid=meta.uid, resource_version=meta.resource_version
+        )
+    except NotFound:
+        return False
+    return True
 
 
 async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:

@@ -50,7 +50,7 @@ from controllers.apps.endpoint.plan import (
 )
 from controllers.apps.shared.context import AppContext
 from controllers.runtime.recorder import EventType
-from controllers.runtime.writes import run_concurrently
+from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError, NotFound, TooLarge
 from kube.informer import Change
@@ -293,17 +293,8 @@ class RecordSetWriter:
 
     async def _delete(self, existing: RecordSet) -> None:
         """Delete a RecordSet unless it has changed since its ownership was checked."""
-        try:
-            await self._client.delete(
-                RECORD_SETS,
-                namespace=existing.meta.namespace,
-                name=existing.meta.name,
-                uid=existing.meta.uid,
-                resource_version=existing.meta.resource_version,
-            )
-        except NotFound:
-            return
-        _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
+        if await delete_unchanged(self._client, RECORD_SETS, existing.meta):
+            _log.info("orphaned RecordSet deleted", record_set=str(existing.key))
 
 
 def _retained(previous: Iterable[GeneratedRecordSet], to_delete: Iterable[RecordSet]) -> list[GeneratedRecordSet]:

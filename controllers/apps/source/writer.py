@@ -28,6 +28,7 @@ from controllers.apps.shared.hostnames import Hostnames, encode_skipped
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventType
+from controllers.runtime.writes import delete_unchanged
 from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 
@@ -144,17 +145,8 @@ class EndpointWriter:
         if existing is None or existing.deleting or not _is_owned(self._ref, owner, existing.meta):
             self._kept_since.pop(owner, None)
             return
-        try:
-            await self._context.client.delete(
-                ENDPOINT_RECORD_SETS,
-                namespace=existing.meta.namespace,
-                name=existing.meta.name,
-                uid=existing.meta.uid,
-                resource_version=existing.meta.resource_version,
-            )
-        except NotFound:
-            return
-        _log.info("EndpointRecordSet deleted", endpoint=str(existing.key))
+        if await delete_unchanged(self._context.client, ENDPOINT_RECORD_SETS, existing.meta):
+            _log.info("EndpointRecordSet deleted", endpoint=str(existing.key))
 
     async def _apply(
         self, owner: ObjectMeta, spec: EndpointRecordSetSpec, hostnames: Hostnames, existing: EndpointRecordSet | None

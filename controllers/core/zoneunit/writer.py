@@ -29,7 +29,7 @@ from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.parts import WriteFailure, errors_by_claim, fallback_specs
-from controllers.runtime.writes import run_concurrently
+from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, NotFound, TooLarge
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
@@ -231,17 +231,8 @@ class ZoneUnitWriter:
         return unit.spec if unit is not None else None
 
     async def _delete(self, zone: ObjectKey, unit: ZoneUnit) -> None:
-        try:
-            await self._client.delete(
-                ZONE_UNITS,
-                name=unit.meta.name,
-                namespace=unit.meta.namespace,
-                uid=unit.meta.uid,
-                resource_version=unit.meta.resource_version,
-            )
-        except NotFound:
-            return
-        self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
+        if await delete_unchanged(self._client, ZONE_UNITS, unit.meta):
+            self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
     async def _forward_reconcile_request(self, inputs: ZoneInputs) -> None:
         """Copy the Zone's reconcile-request annotation to part 0, which the provider watches."""
