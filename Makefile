@@ -178,7 +178,11 @@ sbom: setup ## Write a CycloneDX SBOM of .venv to sbom.json
 bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, if installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
 
-bench-summary bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: setup ## Run one benchmark
+.PHONY: bench-tools bench-admission bench-dnssec bench-edit
+bench-tools: setup
+	@tools/system-packages bench/system-packages.txt
+
+bench-summary bench-admission bench-dnssec bench-edit bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
 bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver
@@ -187,7 +191,7 @@ bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver
 bench-coredns: setup ## Build CoreDNS to include it in the comparisons (needs Go)
 	@$(BIN)/python -m bench.coredns
 
-bench: setup ## Run all benchmarks and compare the results with their targets
+bench: bench-tools ## Run all benchmarks and compare the results with their targets
 	@cargo fetch --quiet --locked --manifest-path bench/generator/Cargo.toml # the namespace has no network access
 	@tools/with-netns $(BIN)/python -m bench
 
