@@ -37,7 +37,8 @@ def requests() -> list[AuditRequest]:
 
 @pytest.fixture(scope="module")
 def granted() -> dict[str, frozenset[Permission]]:
-    manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC)
+    sources = (f"endpoint.{name}Source.enabled=true" for name in ("ingress", "grpcRoute", "tlsRoute", "dnsEndpoint"))
+    manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC, *sources)
     return {account: granted_permissions(manifests, account) for account in ACCOUNTS}
 
 
