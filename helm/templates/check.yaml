@@ -135,3 +135,10 @@
 {{- if and $hosted (eq (include "dns-api.service-account" (list . "manager")) (include "dns-api.service-account" (list . "server"))) }}
 {{- fail "providers.hosted.server.serviceAccount.name: must differ from serviceAccount.name, because name servers must not have the manager's permissions" }}
 {{- end }}
+{{- if .Values.updateGateway.enabled }}
+{{- range $other := ternary (list "manager" "server") (list "manager") $hosted }}
+{{- if eq (include "dns-api.service-account" (list $ $other)) (include "dns-api.service-account" (list $ "update-gateway")) }}
+{{- fail (printf "updateGateway.serviceAccount.name: must differ from the %s's ServiceAccount, because they must not share permissions" $other) }}
+{{- end }}
+{{- end }}
+{{- end }}

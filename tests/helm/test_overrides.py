@@ -40,6 +40,12 @@ def test_name_servers_cannot_share_the_manager_account() -> None:
     assert "must differ" in render_error("providers.hosted.enabled=true", "serviceAccount.name=dns-api-server")
 
 
+@pytest.mark.parametrize("other", ["manager", "server"])
+def test_update_gateway_cannot_share_an_account(other: str) -> None:
+    settings = f"updateGateway.enabled=true,updateGateway.serviceAccount.name=dns-api-{other}"
+    assert "must differ" in render_error("providers.hosted.enabled=true", settings)
+
+
 def test_rbac_and_failure_policy() -> None:
     manifests = render(*ALL_ENABLED, "rbac.create=false", "webhook.failurePolicy=Ignore")
     assert not [each for each in manifests if "Role" in each["kind"]]
