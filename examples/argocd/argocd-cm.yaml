@@ -1,4 +1,8 @@
 # Argo CD health check for all dns-api kinds. Merge it into the argocd-cm ConfigMap; see docs/guides/gitops.md.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: argocd-cm
 data:
   resource.customizations: |
     "*dns.appthrust.io/*":

@@ -36,4 +36,5 @@ def test_valid_examples_are_accepted() -> None:
     documents = [(path, each) for path in paths for each in yaml.safe_load_all(path.read_text()) if each]
     ours = [(path, each) for path, each in documents if "dns.appthrust.io/" in each.get("apiVersion", "")]
     assert ours
+    assert all("kind" in each for _, each in documents), "kubeconform rejects a document without a kind"
     assert [(path, errors) for path, each in ours if (errors := invalid_paths(each))] == []
