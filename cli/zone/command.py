@@ -34,6 +34,7 @@ from kube.objects import ResourceRef
 from ownership.errors import BackendError
 from zonemodel.name import validate_domain_name
 from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text
+from zonemodel.zonefile.reader import UnparsedRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,7 +206,8 @@ class SourceFlags:
                 raise typer.BadParameter("--axfr requires the zone's domain name", param_hint="--origin")
             server, key = resolve_server(self.axfr, Transport.TCP), read_tsig_key(self.tsig_keys, self.tsig_key)
             text = transfer_zone(domain, server, key, TRANSFER_TIMEOUT_S)
-            return SourceZone.from_zone(parse_zone_text(text, domain, self.axfr))
+            unparsed: list[UnparsedRecord] = []
+            return SourceZone.from_zone(parse_zone_text(text, domain, self.axfr, unparsed), unparsed)
         if self.origin:
             raise typer.BadParameter("cannot be combined with a zone ID", param_hint="--origin")
         return asyncio.run(_read_route53(self.route53) if self.route53 else _read_cloudflare(str(self.cloudflare)))

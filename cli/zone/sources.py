@@ -82,8 +82,16 @@ class SourceZone:
     provider_fields: dict[tuple[WireName, str], dict[str, Any]] = field(default_factory=dict)
 
     @classmethod
-    def from_zone(cls, zone: ZoneData) -> SourceZone:
-        return cls(zone.origin, list(zone.rrsets), list(zone.warnings))
+    def from_zone(cls, zone: ZoneData, unparsed: Iterable[UnparsedRecord] = ()) -> SourceZone:
+        source = cls(zone.origin, list(zone.rrsets), list(zone.warnings))
+        for record in unparsed:
+            with source.skip_on_error(source.relative(record.owner) if record.owner else "(no name)", record.type):
+                is_alias = record.type in ("ALIAS", "ANAME") and len(record.fields) == 1
+                if not is_alias or not record.owner or not is_within(record.owner, source.origin):
+                    raise record.error
+                target = dns.name.from_text(record.fields[0], record.origin)
+                source.add_alias(record.owner, record.ttl_s or _ALIAS_TTL_S, target)
+        return source
 
     def relative(self, owner: WireName) -> OwnerName:
         return OwnerName(_name(owner).relativize(_name(self.origin)).to_text())
@@ -130,14 +138,9 @@ def _txt_rdata(octets: bytes) -> bytes:
 def read_master_file(path: Path, origin: str | None) -> SourceZone:
     """Read a master file, including the nonstandard ALIAS and ANAME types. Raises ZoneFileError."""
     unparsed: list[UnparsedRecord] = []
-    source = SourceZone.from_zone(read_zone_file(path, origin, unparsed))
-    for record in unparsed:
-        with source.skip_on_error(source.relative(record.owner), record.type):
-            is_alias = record.type in ("ALIAS", "ANAME") and len(record.fields) == 1
-            if not is_alias or not is_within(record.owner, source.origin):
-                raise record.error
-            target = dns.name.from_text(record.fields[0], record.origin)
-            source.add_alias(record.owner, record.ttl_s or _ALIAS_TTL_S, target)
+    source = SourceZone.from_zone(read_zone_file(path, origin, unparsed), unparsed)
+    if all(each.rdtype != rdtype.SOA for each in source.rrsets):
+        source.warnings.append(f"{path}: the serial is unknown; if the zone has secondaries, set soa.minSerial")
     if path.is_file() and b"cf-proxied:true" in path.read_bytes():
         source.warnings.append(f"{path}: proxy settings in comments are not imported; use --cloudflare to keep them")
     return source

@@ -18,6 +18,8 @@ from cli.zone.sources import SkipReason
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
+from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
+from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
 from zonemodel.records import CORE_TYPES
 from zonemodel.zonefile.codec import parse_zone_text, read_zone_file
 
@@ -241,6 +243,95 @@ def test_unreadable_record_does_not_affect_the_next(tmp_path: Path, line: str) -
     assert "skipped: 1 record set\n" in report
 
 
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "a..b A 192.0.2.1\n  TXT orphan",
+        "bücher TXT ( x\n y )",
+        '"x A 192.0.2.1\n  TXT orphan',
+        "$DATE 20300101",
+        "$x A 192.0.2.1\n  TXT orphan",
+        "$GENERATE 254-256 h$ A 192.0.2.$",
+        'x TXT "open',
+        'x TXT ( "open )',
+        'x ALIAS "open',
+        "x 9z ALIAS lb",
+        "x A 192.0.2.1 )",
+        "x LOC 1 N 1 E -200000m",
+        "a CNAME second",
+        "@ SOA a b 1 2 3 4 5",
+        "x SOA a b 1 2 3 4 5",
+    ],
+)
+def test_invalid_line_is_skipped_and_reported(tmp_path: Path, lines: str, newline: str) -> None:
+    path, before, after = tmp_path / "z", f"{HEAD}a CNAME first\n", 'z TXT "last"\n'
+    expected, _ = import_text(path, before + after, "hosted")
+    found, report = import_text(path, f"{before}{lines}\n{after}".replace("\n", newline), "hosted")
+    assert found == expected
+    assert f"{path}:6: " in report
+    assert (f"{path}:7: " in report) == ("orphan" in lines)
+    assert "(serial 7)" in report
+    strict = run(path, "--strict")
+    assert (strict.exit_code, strict.stdout) == (3, "")
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "$ORIGIN a..b",
+        "$ORGIN sub",
+        " $ORIGIN sub",
+        "$TTL x",
+        "$INCLUDE absent",
+        "x TXT ( open",
+        'x TXT ( "open\nb A 192.0.2.1\n)',
+        'x TXT "open\nb A 192.0.2.1\nclosed"',
+        "x TXT \\",
+        "other. SOA a b 1 2 3 4 5",
+    ],
+)
+def test_line_that_affects_others_rejects_the_file(tmp_path: Path, lines: str) -> None:
+    (tmp_path / "z").write_text(f"{HEAD}{lines}\nz A 192.0.2.1\n")
+    result = run(tmp_path / "z")
+    assert (result.exit_code, result.stdout) == (1, "")
+    assert "z:5: " in result.stderr
+
+
+@pytest.mark.parametrize(("line", "ttls"), [("", [5]), ("a..b 60 TXT x", [60]), ("a 9z TXT x", []), (" 60 )", [])])
+def test_skipped_soa_and_records_pass_on_their_origin_and_ttl(tmp_path: Path, line: str, ttls: list[int]) -> None:
+    found, report = import_text(tmp_path / "z", f"t.example. 5 SOA x\n{line}\nz A 192.0.2.1\n", "hosted")
+    assert [each["ttl"] for each in found.values()] == ttls
+    assert "skipped: @ SOA" in report
+    assert "soa.minSerial" in report
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
+async def test_signed_transfer_matches_the_zone_file(tmp_path: Path, kind: str) -> None:
+    text = ZONE_TEXT + "".join(f"t{each} TXT {f'{each:0255} ' * 8}\n" for each in range(40))  # Spans several messages.
+    (keys := tmp_path / "keys").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET} {ALGORITHM}:unknown:{SECRET}")
+    (wrong := tmp_path / "wrong").write_text(f"{ALGORITHM}:{KEY_NAME}:AAAA")
+    async with run_primary(kind, tmp_path, text) as primary:
+        axfr = ("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--with-zone-class")
+        result = run(*axfr, "--tsig-keys", keys, "--tsig-key", KEY_NAME)
+        assert result.exit_code == 0, result.output
+        expected = documents(run(primary.daemon.zone_file, "--with-zone-class"))
+        assert sorted(documents(result), key=str) == sorted(expected, key=str)
+        for flags in ((), ("--tsig-keys", wrong), ("--tsig-keys", keys, "--tsig-key", "unknown")):
+            result = run(*axfr, *flags)
+            assert (result.exit_code, result.stdout) == (1, "")
+            assert "rejected the transfer" in result.stderr
+
+
+async def test_unreadable_record_in_a_transfer_is_skipped(tmp_path: Path) -> None:
+    (keys := tmp_path / "keys").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}")
+    async with run_primary("knot", tmp_path, f"{ZONE_TEXT}x MINFO a b\n") as primary:  # dnspython cannot decompress it.
+        result = run("--axfr", f"{HOST}:{primary.port}", "--origin", ZONE, "--tsig-keys", keys)
+    assert (result.exit_code, len(documents(result))) == (3, 4)
+    assert "skipped: x MINFO" in result.stderr
+
+
 def test_octodns_file_matches_the_equivalent_zone_file(tmp_path: Path) -> None:
     text = r"""
 '':
@@ -314,7 +405,7 @@ def test_import_is_deterministic() -> None:
         ("@ A 1.2.3.4", "relative and no origin is known"),
         (". 1 SOA a. b. 1 2 3 4 5\n", "cannot import zone .: "),
         ("x-.example. 1 SOA a. b. 1 2 3 4 5\n", "zone x-.example: spec.domainName has an invalid label 'x-'"),
-        ("t. 1 SOA x", "bad.zone:1: cannot parse 't. 1 SOA x'"),
+        ("t.. 1 SOA x", "bad.zone:1: cannot parse 't.. 1 SOA x'"),
     ],
 )
 def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) -> None:

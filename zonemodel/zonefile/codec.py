@@ -37,14 +37,16 @@ def read_zone_file(path: Path, origin: str | None, unparsed: list[UnparsedRecord
     """Parse a master file. Raises ZoneFileError.
 
     `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
-    If `unparsed` is given, invalid records are appended to it and do not reject the file.
+    If `unparsed` is given, invalid entries that are safe to skip are appended to it. That can include the SOA record.
     """
     return _parse_zone(read_file(path, str(path)), origin, str(path), path.parent, unparsed)
 
 
-def parse_zone_text(text: str, origin: str | None, source_name: str) -> ZoneData:
+def parse_zone_text(
+    text: str, origin: str | None, source_name: str, unparsed: list[UnparsedRecord] | None = None
+) -> ZoneData:
     """Parse master file text, without $INCLUDE support. `source_name` is used in error messages."""
-    return _parse_zone(text, origin, source_name, None)
+    return _parse_zone(text, origin, source_name, None, unparsed)
 
 
 @dataclass(slots=True)
@@ -63,10 +65,15 @@ def _parse_zone(
     sets: dict[tuple[WireName, int], _MutableRRset] = {}
     warnings: list[str] = []
     for record in ZoneReader(text, name, apex, directory, unparsed=unparsed).records():
-        _add_record(sets, record, warnings)
-    wire_apex = _find_apex(
-        sets, None if apex is None else WireName(apex.to_digestable()), Location(name, text.count("\n") + 1)
-    )
+        try:
+            _add_record(sets, record, warnings)
+        except ZoneFileError as error:
+            if unparsed is None:
+                raise
+            unparsed.append(UnparsedRecord(record.owner, _SINGLETON_TYPES[record.rdtype], error))
+    explicit_origin = None if apex is None else WireName(apex.to_digestable())
+    wire_apex = None if unparsed is None else _recover_apex(sets, explicit_origin, unparsed)
+    wire_apex = wire_apex or _find_apex(sets, explicit_origin, Location(name, text.count("\n") + 1))
     skipped = _drop_out_of_zone(sets, wire_apex, warnings)
     rrsets = (
         RRset(owner, rdtype, each.ttl_s, tuple(each.rdatas[key] for key in sorted(each.rdatas)))
@@ -93,6 +100,24 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
             f"{record.location}: {detail} has the TTLs {rrset.ttl_s} and {record.ttl_s}; using {min_ttl_s} (RFC 2181 section 5.2)"
         )
     rrset.ttl_s = min_ttl_s
+
+
+def _recover_apex(
+    sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, unparsed: list[UnparsedRecord]
+) -> WireName | None:
+    """Find the apex despite invalid SOA records, and skip those at other names. Return None if it is ambiguous."""
+    valid = [owner for owner, rdtype in sets if rdtype == _SOA]
+    owners = valid + [owner for each in unparsed if each.type == "SOA" and (owner := each.owner or explicit_origin)]
+    apex = explicit_origin or next((top for top in owners if all(is_within(each, top) for each in owners)), None)
+    if apex is None or apex not in owners:
+        if not valid and (cause := next((each for each in unparsed if each.type == "SOA" or not sets), None)):
+            raise cause.error
+        return None
+    for owner in valid:
+        if owner != apex:
+            error = sets.pop((owner, _SOA)).location.error(f"an SOA record must be at the origin {_format_name(apex)}")
+            unparsed.append(UnparsedRecord(owner, "SOA", error))
+    return apex
 
 
 def _find_apex(

@@ -5,7 +5,9 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import astuple, dataclass, replace
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Final, cast
 
@@ -28,6 +30,7 @@ _MAX_QUOTED_LENGTH: Final = 100
 _TRAILING_TOKEN: Final = re.compile(r'expected EOL or EOF, got \d+ (".*")')
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _RAW_OCTET: Final = re.compile(r"\\\\|\\?([\udc80-\udcff])")
+_BALANCED_QUOTES: Final = re.compile(r'(?:\\.?|[^";]|"(?:\\.|[^"])*+")*+(?:;.*)?')
 _RDATA_SYNTAX: Final = {
     "A": "one IPv4 address such as 192.0.2.1",
     "AAAA": "one IPv6 address such as 2001:db8::1",
@@ -85,7 +88,7 @@ def describe_error(error: Exception) -> str:
 
 def get_line(text: str, line: int) -> str:
     """Return the line with the given 1-based number, without its line ending."""
-    return _LINE_END.split(text)[line - 1]
+    return _LINE_END.split(text, maxsplit=line)[line - 1]
 
 
 def quote_line(text: str, line: int) -> str:
@@ -114,14 +117,14 @@ class ParsedRecord:
 
 @dataclass(frozen=True, slots=True)
 class UnparsedRecord:
-    """A record with an unknown type or invalid data. `origin` completes relative names in `fields`."""
+    """A skipped entry. `owner` is None if it has no valid one. `origin` completes relative names in `fields`."""
 
-    owner: WireName
+    owner: WireName | None
     type: str
-    ttl_s: int | None
-    fields: tuple[str, ...]
-    origin: dns.name.Name | None
     error: ZoneFileError
+    ttl_s: int | None = None
+    fields: tuple[str, ...] = ()
+    origin: dns.name.Name | None = None
 
 
 class _AsciiOnly(dns.name.IDNACodec):
@@ -209,6 +212,7 @@ class ZoneReader:
         """Yield every record in file order; raises ZoneFileError."""
         while True:
             location = Location(self._name, self._tokens.line_number)
+            start = None if self._unparsed is None else (copy.copy(self._tokens), self._tokens.file.tell())
             try:
                 token = self._tokens.get(want_leading=True)
                 if token.is_eof():
@@ -219,12 +223,57 @@ class ZoneReader:
                     yield from self._parse_directive(token.value.upper(), location)
                 elif (record := self._parse_record(token, location)) is not None:
                     yield record
-            except ZoneFileError:
-                raise
-            except Exception as error:  # dnspython also raises struct.error, AssertionError and others for bad input.
+            except ZoneFileError as error:
+                self._skip_entry(start, error)
+            except Exception as error:  # noqa: BLE001 - dnspython also raises struct.error and others for bad input
                 allowed = f"NAME [TTL] [IN] TYPE DATA, {_DIRECTIVES}"
                 found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
-                raise location.error(f"cannot parse {found}; expected one of {allowed}") from error
+                self._skip_entry(start, location.error(f"cannot parse {found}; expected one of {allowed}"))
+
+    def _skip_entry(self, start: tuple[dns.tokenizer.Tokenizer, int] | None, error: ZoneFileError) -> None:
+        """Report the entry at `start` as unparsed. Raise `error` if later entries could then be misread."""
+        if start is None or self._unparsed is None:
+            raise error
+        # Rewind, because the failed parser may have read past the end of the entry.
+        self._tokens, offset = start
+        self._tokens.file.seek(offset)
+        number = self._tokens.line_number
+        line = get_line(self._text, number)
+        first = "".join(line.upper().split()[:1])
+        if first.startswith("$") and get_close_matches(first[:8], ("$ORIGIN", "$TTL", "$INCLUDE")):
+            raise error
+        try:
+            words, is_usable = [token.value for token in self._tokens.get_remaining()], True
+        except dns.exception.DNSException:
+            self._skip_line(number, error)
+            words, is_usable = line.partition(";")[0].split(), False
+        if line.startswith("$"):
+            self._unparsed.append(UnparsedRecord(None, first, error))
+            return
+        words, ttl_s = words[0 if line[0] in " \t" else 1 :], self._ttl.implied_s
+        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
+            if (word := words.pop(0))[0].isdigit():
+                # Without $TTL, later records inherit this TTL. If it is invalid, they must not get an older one.
+                ttl_s = self._ttl.last_s = self._ttl.soa_minimum_s = None
+                if words and words[0][:1].isalpha():
+                    with suppress(ZoneFileError):
+                        ttl_s = self._ttl.last_s = _parse_ttl(word, Location(self._name, number))
+                is_usable &= ttl_s is not None
+        kind, fields = words[0].upper() if words else "record", tuple(words[1:]) if is_usable else ()
+        owner = None if self._owner is None else WireName(self._owner.to_digestable())
+        self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin))
+
+    def _skip_line(self, number: int, error: ZoneFileError) -> None:
+        """Resume after a line that cannot be tokenized. Raise `error` if its entry could continue on later lines."""
+        line, *rest = _LINE_END.split(self._text)[number - 1 :]
+        next_quoted = next((each for each in rest if '"' in each), "")
+        continues = line.endswith("\\") or line.count("(") > line.count(")") or self._tokens.line_number > number + 1
+        if continues or not (_BALANCED_QUOTES.fullmatch(line) or _BALANCED_QUOTES.fullmatch(next_quoted)):
+            raise error
+        if line[0] in '")':
+            self._owner = None
+        self._tokens = dns.tokenizer.Tokenizer("\n".join(rest), self._name, _ASCII_ONLY)
+        self._tokens.line_number = number + 1
 
     def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
         if name == "$ORIGIN":
@@ -238,6 +287,7 @@ class ZoneReader:
         elif name == "$GENERATE":
             yield from self._generate(location)
         else:
+            self._owner = None  # The word may have been meant as an owner.
             raise location.error(f"unknown directive {name}; expected one of {_DIRECTIVES}")
 
     def _include(self, location: Location) -> Iterator[ParsedRecord]:
@@ -266,8 +316,7 @@ class ZoneReader:
                 raise GenerateError(f"incomplete $GENERATE directive; expected {GENERATE_SYNTAX}")
             text = "\n".join(expand(parts[1], number) for number in GenerateRange.parse(parts[0]))
             nested = ZoneReader(text, self._name, self._origin, None, depth=self._depth + 1, ttl=self._ttl)
-            for record in nested.records():
-                yield replace(record, location=location)
+            yield from [replace(record, location=location) for record in nested.records()]
         except GenerateError as error:
             raise location.error(str(error)) from error
         except ZoneFileError as error:
@@ -280,31 +329,12 @@ class ZoneReader:
                 return None
             self._tokens.unget(token)
             if self._owner is None:
-                raise location.error("the first record has no owner; start the line with a name or @")
+                subject = "the record" if self._unparsed else "the first record"
+                raise location.error(f"{subject} has no owner; start the line with a name or @")
         else:
+            self._owner = None  # If the name is invalid, indented lines must not inherit the previous one.
             self._owner = self._absolute_owner(first, location)
-        if self._unparsed is None:
-            return self._parse_fields(self._owner, location)
-        tokens, offset = copy.copy(self._tokens), self._tokens.file.tell()
-        try:
-            return self._parse_fields(self._owner, location)
-        except ZoneFileError as error:
-            # Rewind, because the failed parser may have read past the end of the record.
-            self._tokens = tokens
-            tokens.file.seek(offset)
-            self._unparsed.append(self._skip_record(self._owner, error))
-            return None
-
-    def _skip_record(self, owner: dns.name.Name, error: ZoneFileError) -> UnparsedRecord:
-        words = [token.value for token in self._tokens.get_remaining()]
-        ttl_s = self._ttl.implied_s
-        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
-            if words.pop(0)[0].isdigit():
-                ttl_s = self._ttl.last_s
-        kind = words[0].upper() if words else "record"
-        if kind == "SOA":
-            raise error
-        return UnparsedRecord(WireName(owner.to_digestable()), kind, ttl_s, tuple(words[1:]), self._origin, error)
+        return self._parse_fields(self._owner, location)
 
     def _parse_fields(self, name: dns.name.Name, location: Location) -> ParsedRecord:
         ttl_s, rdtype = self._parse_ttl_class_type(location)
