@@ -37,9 +37,10 @@ FUZZ: Final = "tests/standalone/apiserver/test_robustness.py"
 """Sends random requests, to which kube-apiserver's responses vary."""
 PARALLEL: Final = ("-n", "2", "--dist", "loadfile")
 SERIAL: Final = ("-p", "no:xdist")
+"""For tests that share one API server. kubectl reports errors if another test deletes a CRD at the same time."""
 LONG: Final = ("-m", "(slow or not slow) and not endurance")
 SUITES: Final[Mapping[str, tuple[str, ...]]] = {
-    "behaviour of the API": (*PARALLEL, *STANDALONE, "tests/helm/test_install.py"),
+    "behaviour of the API": (*SERIAL, *STANDALONE, "tests/helm/test_install.py"),
     "contract, hosted, Route 53, Cloudflare": (
         *PARALLEL,
         "tests/product",
@@ -63,7 +64,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
 }
 RBAC: Final = (*SERIAL, "tests/cluster/test_rbac.py")
 SHORT: Final[Mapping[str, tuple[str, ...]]] = {
-    "behaviour of the API": (*PARALLEL, *(each for each in STANDALONE if each not in (COLLECTOR, FUZZ))),
+    "behaviour of the API": (*SERIAL, *(each for each in STANDALONE if each not in (COLLECTOR, FUZZ))),
     "contract and lifecycle": (*PARALLEL, "tests/product/contract/test_reasons.py", "tests/cluster/test_lifecycle.py"),
 }
 SHORT_RBAC: Final = (*RBAC, "-k", "every_request_is_authorized")

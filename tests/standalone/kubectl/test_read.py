@@ -112,7 +112,8 @@ def test_describe_supports_builtin_kinds(kubectl: Command) -> None:
     kubectl.ok("create", "serviceaccount", "robot")
     lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "leader"}, "spec": {}}
     kubectl.ok("create", "-f", "-", stdin=json.dumps(lease))
-    for kind in ("namespace", "secret", "configmap", "service", "serviceaccount", "crd", "lease"):
+    cluster_scoped = (f"namespace/{kubectl.namespace}", "crd/crontabs.stable.example.com")
+    for kind in (*cluster_scoped, "secret", "configmap", "service", "serviceaccount", "lease"):
         described = kubectl.ok("describe", kind)
         assert "Name:" in described, kind
         assert "hunter2" not in described, kind
