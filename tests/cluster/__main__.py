@@ -48,6 +48,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "--ignore=tests/product/test_restore.py",
         "tests/controllers/providers/route53/test_kubectl.py",
         "tests/controllers/providers/cloudflare/test_kubectl.py",
+        "tests/cluster/test_controller_objects.py",
         "tests/cluster/test_lifecycle.py",
         "tests/cluster/test_doctor.py",
         "tests/cluster/test_release.py",
