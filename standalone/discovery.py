@@ -15,7 +15,6 @@ AGGREGATED_CONTENT_TYPE = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGro
 KUBERNETES_VERSION = (1, 37)
 """The emulated Kubernetes release. Clients use it for feature detection."""
 
-_STATUS_VERBS = ("get", "patch", "update")
 _VERSION = re.compile(r"v([1-9][0-9]*)(?:(alpha|beta)([1-9][0-9]*))?")
 _MATURITY = {None: 0, "beta": 1, "alpha": 2}
 _BUILT_IN_ORDER = (
@@ -145,15 +144,9 @@ def _build_legacy_entries(resource: Resource) -> list[dict[str, Any]]:
             "kind": resource.kind,
             "verbs": list(verbs),
         }
-        for name, verbs in _list_subresources(resource).items()
+        for name, verbs in resource.subresources.items()
     ]
     return [entry, *subresources]
-
-
-def _list_subresources(resource: Resource) -> dict[str, Sequence[str]]:
-    """Return the supported verbs by subresource name."""
-    finalize = {"finalize": ("update",)} if resource.storage_key == ("", "namespaces") else {}
-    return {**finalize, **({"status": _STATUS_VERBS} if resource.has_status else {})}
 
 
 def _build_aggregated_group(resources: Iterable[Resource], name: str) -> dict[str, Any]:
@@ -184,7 +177,7 @@ def _build_aggregated_entry(resource: Resource) -> dict[str, Any]:
         entry["shortNames"] = list(resource.short_names)
     if resource.categories:
         entry["categories"] = list(resource.categories)
-    if subresources := _list_subresources(resource):
+    if subresources := resource.subresources:
         entry["subresources"] = [
             {"subresource": name, "responseKind": response_kind, "verbs": list(verbs)}
             for name, verbs in subresources.items()

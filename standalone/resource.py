@@ -4,9 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Any
 
 STANDARD_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
+
+
+class PatchType(StrEnum):
+    """Patch formats by media type."""
+
+    JSON = "application/json-patch+json"
+    MERGE = "application/merge-patch+json"
+    STRATEGIC = "application/strategic-merge-patch+json"
+    APPLY = "application/apply-patch+yaml"
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,3 +73,14 @@ class Resource:
     def group_resource(self) -> str:
         """The name used in Status messages: `plural.group`, or just the plural for the core group."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
+
+    @property
+    def patch_types(self) -> list[PatchType]:
+        """The supported patch formats. Custom resources do not support strategic merge patch."""
+        return [item for item in PatchType if item is not PatchType.STRATEGIC or not self.custom]
+
+    @property
+    def subresources(self) -> dict[str, tuple[str, ...]]:
+        """The supported verbs by subresource name."""
+        finalize = {"finalize": ("update",)} if self.storage_key == ("", "namespaces") else {}
+        return {**finalize, **({"status": ("get", "patch", "update")} if self.has_status else {})}

@@ -35,10 +35,11 @@ from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from standalone.apiserver.metadata.object_meta import update_generation
 from standalone.apiserver.metadata.validation import validate_object_meta, validate_object_meta_update
 from standalone.apiserver.request import RequestTarget
-from standalone.fields.apply import ApplyConflictError, ApplyError, server_side_apply, validate_types
+from standalone.fields.apply import ApplyConflictError, server_side_apply, validate_types
 from standalone.fields.merge_schema import get_merge_schema
 from standalone.resource import Resource
 from standalone.schema.structural import StructuralSchema
+from standalone.status import ApiError
 
 Manifest = dict[str, Any]
 
@@ -262,7 +263,7 @@ class DryRun:
         except ApplyConflictError as conflict:
             causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
             return list(format_api_error(Conflict(conflict.message, causes=causes))), None
-        except ApplyError as error:
+        except ApiError as error:
             # The API server would stop here. Run admission anyway to report all errors at once.
             undeclared = validator.check_types(content) or [error.message]
             return merge_errors(undeclared, await run_admission(hook, content, live)), None

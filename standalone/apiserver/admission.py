@@ -14,7 +14,7 @@ from typing import Any
 import structlog
 
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
-from standalone.apiserver.status import ApiError, internal_error
+from standalone.status import ApiError, internal_error
 
 log = structlog.get_logger()
 
@@ -30,13 +30,6 @@ class Operation(StrEnum):
     DELETE = "DELETE"
 
 
-_OPTION_KINDS = {
-    Operation.CREATE: "CreateOptions",
-    Operation.UPDATE: "UpdateOptions",
-    Operation.DELETE: "DeleteOptions",
-}
-
-
 @dataclass(frozen=True, slots=True)
 class AdmissionWebhook:
     """An admission handler and the operations it validates. `name` appears in denial messages."""
@@ -44,18 +37,6 @@ class AdmissionWebhook:
     name: str
     operations: frozenset[Operation]
     handler: AdmissionHandler
-
-
-class AdmissionDeniedError(ApiError):
-    """A webhook denied the request."""
-
-    def __init__(self, status: JsonObject) -> None:
-        super().__init__(status["code"], status.get("reason", ""), status["message"], status.get("details"))
-        self._status = status
-
-    @property
-    def status(self) -> JsonObject:
-        return {"kind": "Status", "apiVersion": "v1", "metadata": {}, **self._status}
 
 
 class AdmissionChain:
@@ -119,7 +100,7 @@ def _build_request(
         "object": obj,
         "oldObject": old,
         "dryRun": options.dry_run,
-        "options": {"kind": _OPTION_KINDS[operation], "apiVersion": "meta.k8s.io/v1"},
+        "options": {"kind": f"{operation.title()}Options", "apiVersion": "meta.k8s.io/v1"},
     }
     if target.namespace:
         request["namespace"] = target.namespace
@@ -141,15 +122,15 @@ async def _call_webhook(webhook: AdmissionWebhook, request: JsonObject) -> list[
     if response.get("patch"):
         raise internal_error(f'failed calling webhook "{name}": a validating webhook may not return response.patch')
     if not response["allowed"]:
-        raise AdmissionDeniedError(_build_denial_status(name, response.get("status") or {}))
+        raise _build_denial(name, response.get("status") or {})
     warnings: list[str] = response.get("warnings") or []
     return warnings
 
 
-def _build_denial_status(name: str, status: JsonObject) -> JsonObject:
+def _build_denial(name: str, status: JsonObject) -> ApiError:
     """Convert a webhook's Status into a failure that names the webhook and has a code of at least 400."""
     denied = f'admission webhook "{name}" denied the request'
     detail = status.get("message") or status.get("reason")
     message = f"{denied}: {detail}" if detail else f"{denied} without explanation"
     code = max(status.get("code") or 0, 400)
-    return {**status, "status": "Failure", "message": message, "code": code}
+    return ApiError(code, status.get("reason", ""), message, status.get("details"))

@@ -14,9 +14,9 @@ from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAM
 from standalone.apiserver.kinds.strategy import CUSTOM_RESOURCE_STRATEGY, DEFAULT_STRATEGY, Strategy, WriteRequest
 from standalone.apiserver.request import RequestTarget
 from standalone.apiserver.scheduling import SerialExecutor
-from standalone.apiserver.status import ApiError, forbidden, not_found
 from standalone.registry import Registry
 from standalone.resource import Resource
+from standalone.status import ApiError, forbidden, not_found
 from standalone.store.record import Key, Record
 from standalone.store.store import Store
 

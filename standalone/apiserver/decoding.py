@@ -12,9 +12,9 @@ from typing import Any, Final
 import orjson
 import yaml
 
-from standalone.apiserver.status import bad_request, unsupported_media_type
 from standalone.protobuf.messages import decode
 from standalone.resource import Resource
+from standalone.status import bad_request, unsupported_media_type
 
 MAX_EXPANDED_YAML_SIZE: Final = 4 * 2**20
 """Maximum nodes plus characters after alias expansion. Prevents "billion laughs" attacks."""

@@ -13,7 +13,8 @@ from standalone.apiserver.conversion import decode_record
 from standalone.apiserver.kinds import core
 from standalone.apiserver.request import Query, RequestTarget, UserInfo, WriteOptions, parse_dry_run
 from standalone.apiserver.scheduling import TimeSlice
-from standalone.apiserver.status import (
+from standalone.schema.errors import invalid, not_supported
+from standalone.status import (
     ApiError,
     bad_request,
     forbidden,
@@ -22,7 +23,6 @@ from standalone.apiserver.status import (
     not_found,
     success_status,
 )
-from standalone.schema.errors import invalid, not_supported
 from standalone.store.record import Record
 
 JsonObject = dict[str, Any]

@@ -12,9 +12,9 @@ import orjson
 from standalone.apiserver.conversion import decode_record, encode_record
 from standalone.apiserver.read import Page
 from standalone.apiserver.scheduling import split_batches
-from standalone.apiserver.status import not_acceptable
 from standalone.printing.table import IncludeObject, build_rows, build_table
 from standalone.resource import Resource
+from standalone.status import not_acceptable
 from standalone.store.record import Record
 
 JsonObject = dict[str, Any]

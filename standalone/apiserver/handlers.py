@@ -20,7 +20,6 @@ from standalone.apiserver.encoding import (
     encode_page,
     negotiate,
 )
-from standalone.apiserver.kinds.core import FINALIZE_SUBRESOURCE
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
 from standalone.apiserver.request import (
     ADMIN,
@@ -34,9 +33,9 @@ from standalone.apiserver.request import (
     parse_write_options,
 )
 from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, TimeSlice
-from standalone.apiserver.status import ApiError, method_not_allowed
 from standalone.apiserver.virtual import VirtualResources, create_review, is_review
-from standalone.resource import Resource
+from standalone.resource import PatchType, Resource
+from standalone.status import ApiError, method_not_allowed
 from standalone.store.record import Event
 
 
@@ -137,11 +136,8 @@ class ResourceHandlers:
         verbs = self._object_handlers if target.name else self._collection_handlers
         name, verb = verbs.get(request.method, ("", None))
         across_namespaces = target.resource.namespaced and not target.namespace
-        allowed_verb = "update" if target.subresource == FINALIZE_SUBRESOURCE else name
-        unsupported = (
-            (across_namespaces and name != "list") or (target.subresource and name == "delete") or name != allowed_verb
-        )
-        if verb is None or name not in target.resource.verbs or unsupported:
+        allowed = target.resource.subresources.get(target.subresource, target.resource.verbs)
+        if verb is None or name not in allowed or (across_namespaces and name != "list"):
             raise method_not_allowed()
         return await verb(RequestContext.from_request(request, target))
 
@@ -203,7 +199,7 @@ class ResourceHandlers:
     async def _patch(self, context: RequestContext) -> web.StreamResponse:
         kind = patch.parse_patch_type(context.target.resource, context.request.content_type)
         content = await context.request.read()
-        decode = decode_yaml if kind is patch.PatchType.APPLY else decode_json
+        decode = decode_yaml if kind is PatchType.APPLY else decode_json
         decoded = await self._api.executor.run(len(content), lambda: decode(content))
         options = await self._read_write_options(context)
         result = await patch.patch(self._api, context.target, kind, decoded, options, ADMIN)

@@ -2,50 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from enum import StrEnum
 from typing import Any
 
 from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
-from standalone.apiserver.status import (
+from standalone.apiserver.write import UpdateFunction, create_object, update_object
+from standalone.fields.apply import server_side_apply
+from standalone.patch import json_patch, merge_patch, strategic_merge_patch
+from standalone.resource import PatchType, Resource
+from standalone.schema.errors import forbidden, required
+from standalone.status import (
     ApiError,
-    apply_conflict,
     bad_request,
     conflict,
     invalid_options,
     unsupported_media_type,
 )
-from standalone.apiserver.write import UpdateFunction, create_object, update_object
-from standalone.fields.apply import ApplyConflictError, ApplyError, server_side_apply
-from standalone.patch import PatchError, json_patch, merge_patch, strategic_merge_patch
-from standalone.resource import Resource
-from standalone.schema.errors import forbidden, required
 
 JsonObject = dict[str, Any]
 
 
-class PatchType(StrEnum):
-    """Patch formats by media type."""
-
-    JSON = "application/json-patch+json"
-    MERGE = "application/merge-patch+json"
-    STRATEGIC = "application/strategic-merge-patch+json"
-    APPLY = "application/apply-patch+yaml"
-
-
-def accepted_types(resource: Resource) -> Sequence[PatchType]:
-    """Return the supported patch types. Custom resources do not support strategic merge patch."""
-    return [item for item in PatchType if item is not PatchType.STRATEGIC or not resource.custom]
-
-
 def parse_patch_type(resource: Resource, media_type: str) -> PatchType:
     """Parse a patch media type. Raises ApiError 415 if the resource does not support it."""
-    accepted = accepted_types(resource)
-    for item in accepted:
-        if item.value == media_type:
-            return item
-    raise unsupported_media_type(accepted)
+    if media_type not in resource.patch_types:
+        raise unsupported_media_type(resource.patch_types)
+    return PatchType(media_type)
 
 
 async def patch(
@@ -53,19 +34,14 @@ async def patch(
 ) -> WriteResult:
     """Apply a decoded patch to the stored object; server-side apply creates it when it is absent. Raises ApiError."""
     _check_options(kind, options)
-    try:
-        if kind is PatchType.APPLY:
-            return await _apply(api, target, content, options, user)
-        return await update_object(api, target, _build_update_function(target.resource, kind, content), options, user)
-    except PatchError as error:
-        raise ApiError(error.status_code, error.reason, error.message) from error
+    if kind is PatchType.APPLY:
+        return await _apply(api, target, content, options, user)
+    return await update_object(api, target, _build_update_function(target.resource, kind, content), options, user)
 
 
 def _build_update_function(resource: Resource, kind: PatchType, content: Any) -> UpdateFunction:
     if kind is PatchType.JSON:
         return lambda live: json_patch(live, content)
-    if not isinstance(content, dict):
-        raise bad_request("the body of a merge patch must be an object")
     if kind is PatchType.MERGE:
         return lambda live: merge_patch(live, content)
     return lambda live: strategic_merge_patch(live, content, resource)
@@ -77,32 +53,22 @@ async def _apply(
     """Create or update an object with server-side apply."""
     if not isinstance(applied, dict):
         raise bad_request("the body of an apply patch must be a single object")
-    try:
-        while True:
-            absent = api.store.get(target.key) is None and not target.subresource
-            try:
-                if absent:
-                    _check_no_uid(target, applied)
-                    merged = await api.executor.run(
-                        options.body_bytes, lambda: _merge_applied(api, target, None, applied, options)
-                    )
-                    return await create_object(api, target, merged, options, user, applied=True)
-                return await update_object(
-                    api,
-                    target,
-                    lambda live: _merge_applied(api, target, live, applied, options),
-                    options,
-                    user,
-                    applied=True,
-                )
-            except ApiError as error:  # Retry if the object was created or deleted concurrently.
-                race_reason = "AlreadyExists" if absent else "NotFound"
-                if error.reason != race_reason or target.subresource or absent is (api.store.get(target.key) is None):
-                    raise
-    except ApplyConflictError as error:
-        raise apply_conflict(error.message, error.causes) from error
-    except ApplyError as error:
-        raise ApiError(error.status_code, error.reason, error.message) from error
+
+    def merge(live: JsonObject | None = None) -> JsonObject:
+        return _merge_applied(api, target, live, applied, options)
+
+    while True:
+        absent = api.store.get(target.key) is None and not target.subresource
+        try:
+            if absent:
+                _check_no_uid(target, applied)
+                merged = await api.executor.run(options.body_bytes, merge)
+                return await create_object(api, target, merged, options, user, applied=True)
+            return await update_object(api, target, merge, options, user, applied=True)
+        except ApiError as error:  # Retry if the object was created or deleted concurrently.
+            race_reason = "AlreadyExists" if absent else "NotFound"
+            if error.reason != race_reason or target.subresource or absent is (api.store.get(target.key) is None):
+                raise
 
 
 def _check_no_uid(target: RequestTarget, applied: JsonObject) -> None:

@@ -13,10 +13,10 @@ from standalone.apiserver.metadata.validation import (
     validate_object_meta_update,
 )
 from standalone.apiserver.request import FieldValidation, RequestTarget, WriteOptions
-from standalone.apiserver.status import bad_request, invalid_object
-from standalone.fields.apply import track_update
+from standalone.fields.managed_fields import track_update
 from standalone.schema.errors import FieldError, FieldErrorType
 from standalone.schema.structural import StructuralSchema
+from standalone.status import bad_request, invalid_object
 
 JsonObject = dict[str, Any]
 

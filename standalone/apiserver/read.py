@@ -13,7 +13,9 @@ from standalone.apiserver.context import ApiContext
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import TimeSlice
 from standalone.apiserver.selector import Matcher, build_matcher, get_selected_name
-from standalone.apiserver.status import (
+from standalone.resource import Resource
+from standalone.schema.errors import forbidden, not_supported
+from standalone.status import (
     ApiError,
     bad_request,
     invalid_options,
@@ -21,8 +23,6 @@ from standalone.apiserver.status import (
     not_found,
     version_too_large,
 )
-from standalone.resource import Resource
-from standalone.schema.errors import forbidden, not_supported
 from standalone.store.errors import VersionTooOldError
 from standalone.store.record import Key, Record
 

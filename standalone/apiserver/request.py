@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
-from standalone.apiserver.status import bad_request, invalid_options
 from standalone.printing.table import IncludeObject
 from standalone.resource import Resource
 from standalone.schema.errors import FieldError, invalid, not_supported, too_long
+from standalone.status import bad_request, invalid_options
 from standalone.store.record import Key
 
 

@@ -15,23 +15,20 @@ from aiohttp import HttpVersion11, web
 from standalone import discovery
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.handlers import ResourceHandlers, build_error_response
-from standalone.apiserver.kinds.core import FINALIZE_SUBRESOURCE
-from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.request import RequestTarget
-from standalone.apiserver.status import (
-    ApiError,
-    bad_request,
-    body_too_large,
-    internal_error,
-    method_not_allowed,
-    not_acceptable,
-    object_too_large,
-    path_not_found,
-)
 from standalone.apiserver.virtual import VirtualResources
 from standalone.openapi import swagger, v3
 from standalone.registry import Registry
 from standalone.resource import Resource
+from standalone.status import (
+    ApiError,
+    bad_request,
+    internal_error,
+    method_not_allowed,
+    not_acceptable,
+    path_not_found,
+    too_large,
+)
 from standalone.store.errors import CommitError, ObjectTooLargeError
 
 
@@ -161,7 +158,6 @@ def _build_group_version_document(path: str, resources: Sequence[Resource]) -> d
 log = structlog.get_logger()
 
 MAX_BODY_BYTES = 3 * 1024 * 1024
-STATUS = "status"
 
 
 class Router:
@@ -190,11 +186,11 @@ class Router:
         except ApiError as error:
             return build_error_response(error)
         except ObjectTooLargeError as error:
-            return build_error_response(object_too_large(error.size_bytes, error.limit_bytes))
+            return build_error_response(too_large(f"etcdserver: request is too large: {error}"))
         except CommitError as error:
             return build_error_response(internal_error(str(error)))
         except web.HTTPRequestEntityTooLarge:
-            return build_error_response(body_too_large(MAX_BODY_BYTES))
+            return build_error_response(too_large(f"Request entity too large: limit is {MAX_BODY_BYTES}"))
         except (ConnectionError, asyncio.CancelledError):
             raise
         except Exception as error:  # Clients expect a Status even for unexpected errors.
@@ -240,8 +236,6 @@ def _check_path(path: ResourcePath, resource: Resource) -> None:
     """Raise ApiError 404 if the path has the wrong scope or an unknown subresource."""
     unexpected_namespace = path.namespace and not resource.namespaced
     missing_namespace = path.name and resource.namespaced and not path.namespace
-    has_status, is_namespace = resource.has_status, resource.storage_key == NAMESPACE.storage_key
-    known = {STATUS: has_status, FINALIZE_SUBRESOURCE: is_namespace}
-    unknown = path.subresource and not known.get(path.subresource)
+    unknown = path.subresource and path.subresource not in resource.subresources
     if unexpected_namespace or missing_namespace or unknown:
         raise path_not_found()

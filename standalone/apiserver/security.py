@@ -25,7 +25,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from kube.http_server import is_loopback, origin_error
-from standalone.apiserver.status import ApiError, unauthorized
+from standalone.status import ApiError, unauthorized
 from standalone.store.data_dir import restrict_to_owner, write_private
 from standalone.store.errors import DataDirUnusableError
 

@@ -11,9 +11,9 @@ from typing import Any
 
 from standalone.apiserver.conversion import decode_record
 from standalone.apiserver.metadata.names import validate_label_value, validate_qualified_name
-from standalone.apiserver.status import bad_request
 from standalone.resource import Resource
 from standalone.schema.go_format import quote
+from standalone.status import bad_request
 from standalone.store.record import Record
 
 _SET = re.compile(r"(?P<key>\S+)\s+(?P<operator>in|notin)\s*\((?P<values>[^()]*)\)")

@@ -15,7 +15,7 @@ from standalone.apiserver.read import NOT_OLDER_THAN, RESOURCE_VERSION_MATCH, ch
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import split_batches
 from standalone.apiserver.selector import Matcher, build_matcher
-from standalone.apiserver.status import ApiError, watch_expired
+from standalone.status import ApiError, watch_expired
 from standalone.store.errors import VersionTooOldError
 from standalone.store.history import Subscription
 from standalone.store.record import Event, EventType, Record

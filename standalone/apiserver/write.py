@@ -17,7 +17,8 @@ from standalone.apiserver.metadata.object_meta import (
 )
 from standalone.apiserver.pipeline import normalize_object, update_managed_fields, validate_object
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
-from standalone.apiserver.status import (
+from standalone.schema.equality import json_equal
+from standalone.status import (
     already_exists,
     attach_warnings,
     conflict,
@@ -25,7 +26,6 @@ from standalone.apiserver.status import (
     version_conflict,
     version_missing,
 )
-from standalone.schema.equality import json_equal
 from standalone.store.record import Record
 
 JsonObject = dict[str, Any]

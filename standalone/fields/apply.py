@@ -33,7 +33,6 @@ from standalone.fields.managed_fields import (
     get_reset_fields,
     release_fields,
     strip_system_fields,
-    track_update,
     update_manager_id,
     update_managers,
     without_managed_fields,
@@ -44,6 +43,7 @@ from standalone.schema.equality import json_equal
 from standalone.schema.go_format import quote
 from standalone.schema.node import ListType
 from standalone.schema.structural import StructuralSchema
+from standalone.status import ApiError, bad_request
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,28 +58,16 @@ class FieldConflict:
         return format_path(self.path)
 
 
-class ApplyConflictError(Exception):
+class ApplyConflictError(ApiError):
     """An apply would change fields owned by other managers."""
-
-    status_code = 409
-    reason = "Conflict"
 
     def __init__(self, conflicts: Iterable[FieldConflict]) -> None:
         self.conflicts = tuple(conflicts)
-        self.message = _format_conflicts(self.conflicts)
-        super().__init__(self.message)
-
-    @property
-    def causes(self) -> list[dict[str, str]]:
-        """The `details.causes` of the Status."""
-        return [
-            {
-                "reason": "FieldManagerConflict",
-                "message": f"conflict with {conflict.manager}",
-                "field": conflict.field,
-            }
+        self.causes = [
+            {"reason": "FieldManagerConflict", "message": f"conflict with {conflict.manager}", "field": conflict.field}
             for conflict in self.conflicts
         ]
+        super().__init__(409, "Conflict", _format_conflicts(self.conflicts), {"causes": self.causes})
 
 
 def list_conflicts(found: dict[ManagerId, FieldSet]) -> list[FieldConflict]:
@@ -208,22 +196,10 @@ def _describe_invalid_item(merge_schema: MergeSchema, item: Any) -> str:
     )
 
 
-__all__ = ["ApplyConflictError", "ApplyError", "server_side_apply", "track_update"]
-
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
 _KUBECTL: Final = "kubectl"
 _BEFORE_FIRST_APPLY: Final = "before-first-apply"
 _MAX_ANNOTATIONS_BYTES: Final = 256 * 1024
-
-
-class ApplyError(Exception):
-    """An apply patch cannot be merged. `status_code` and `reason` are used in the Status response."""
-
-    def __init__(self, status_code: int, reason: str, message: str) -> None:
-        self.status_code = status_code
-        self.reason = reason
-        self.message = message
-        super().__init__(message)
 
 
 @dataclass(frozen=True, slots=True)
@@ -259,7 +235,7 @@ def server_side_apply(
 
     Raises:
         ApplyConflictError: Another manager owns a changed field and `force` is false.
-        ApplyError: The patch has the wrong version or kind, sets managedFields, or does not match the schema.
+        ApiError: The patch has the wrong version or kind, sets managedFields, or does not match the schema.
     """
     _check_apply_patch(applied, api_version, kind)
     merge_schema = get_merge_schema(schema, applied)
@@ -289,22 +265,20 @@ def server_side_apply(
 def _check_apply_patch(applied: dict[str, Any], api_version: str, kind: str) -> None:
     if applied.get("apiVersion") != api_version:
         found = applied.get("apiVersion")
-        raise ApplyError(
-            400,
-            "BadRequest",
+        raise bad_request(
             f"Incorrect version specified in apply patch. Specified patch version: {found}, expected: {api_version}",
         )
     if applied.get("kind") != kind:
         found = applied.get("kind") or ""
-        raise ApplyError(400, "BadRequest", f"invalid object type: {api_version}, Kind={found}; expected: {kind}")
+        raise bad_request(f"invalid object type: {api_version}, Kind={found}; expected: {kind}")
     if get_managed_fields(applied) is not None:
-        raise ApplyError(400, "BadRequest", "metadata.managedFields must be nil")
+        raise bad_request("metadata.managedFields must be nil")
 
 
 def _check_patch_types(merge_schema: MergeSchema, applied: dict[str, Any]) -> None:
     if errors := validate_types(merge_schema, applied):
         joined = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
-        raise ApplyError(500, "", f"failed to create typed patch object ({_describe_object(applied)}): {joined}")
+        raise ApiError(500, "", f"failed to create typed patch object ({_describe_object(applied)}): {joined}")
 
 
 def _describe_object(obj: dict[str, Any]) -> str:
@@ -318,7 +292,7 @@ def _load_managers(request: _ApplyRequest, live: dict[str, Any] | None) -> Manag
     try:
         managers = decode_managed_fields(get_managed_fields(live))
     except ManagedFieldsError as error:
-        raise ApplyError(500, "", f"failed to decode managed fields: {error}") from error
+        raise ApiError(500, "", f"failed to decode managed fields: {error}") from error
     if managers or live is None:
         return managers
     manager_id = update_manager_id(_BEFORE_FIRST_APPLY, request.api_version, request.manager_id.subresource)

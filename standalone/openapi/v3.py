@@ -110,14 +110,6 @@ def _gvk(resource: Resource, kind: str) -> dict[str, str]:
     return {"group": resource.group, "kind": kind, "version": resource.version}
 
 
-_PATCH_TYPES: tuple[str, ...] = (
-    "application/apply-patch+yaml",
-    "application/json-patch+json",
-    "application/merge-patch+json",
-)
-_STRATEGIC = "application/strategic-merge-patch+json"
-
-
 def build_paths(resource: Resource) -> dict[str, dict[str, Any]]:
     """Describe the one operation that kubectl reads: PATCH, or POST for a create-only resource.
 
@@ -133,7 +125,7 @@ def build_paths(resource: Resource) -> dict[str, dict[str, Any]]:
     }
     if "patch" not in resource.verbs:
         return {path: {"post": operation}}
-    types = _PATCH_TYPES if resource.custom else (*_PATCH_TYPES, _STRATEGIC)
+    types = sorted(item.value for item in resource.patch_types)
     return {f"{path}/{{name}}": {"patch": {**operation, "requestBody": {"content": {name: {} for name in types}}}}}
 
 

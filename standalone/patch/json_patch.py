@@ -12,8 +12,8 @@ from typing import Any, Final
 
 import orjson
 
-from standalone.patch.errors import inapplicable, malformed, too_large
 from standalone.schema.equality import json_equal
+from standalone.status import bad_request, patch_failed, too_large
 
 MAX_OPERATIONS: Final = 10_000
 MAX_COPIED_BYTES: Final = 3 * 1024 * 1024
@@ -27,20 +27,20 @@ Container = dict[str, Any] | list[Any]
 def json_patch(document: dict[str, Any], operations: Any) -> dict[str, Any]:
     """Apply all operations atomically and return the new document.
 
-    Raises PatchError: 400 if the patch is malformed, 413 if it is too large, or 422 if an operation fails.
+    Raises ApiError: 400 if the patch is malformed, 413 if it is too large, or 422 if an operation fails.
     """
     steps = _parse(operations)
     editor = _Patcher(document)
     for step in steps:
         editor.run(step)
     if not isinstance(editor.root, dict):
-        raise inapplicable("the patched document must be an object")
+        raise patch_failed("the patched document must be an object")
     return editor.root
 
 
 def _parse(operations: Any) -> list[Mapping[str, Any]]:
     if not isinstance(operations, list):
-        raise malformed("error decoding patch: a JSON patch must be a list of operations")
+        raise bad_request("error decoding patch: a JSON patch must be a list of operations")
     if len(operations) > MAX_OPERATIONS:
         raise too_large(f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(operations)}")
     for index, operation in enumerate(operations):
@@ -51,18 +51,18 @@ def _parse(operations: Any) -> list[Mapping[str, Any]]:
 def _validate_operation(index: int, operation: Any) -> None:
     where = f"error decoding patch: operation {index}"
     if not isinstance(operation, dict):
-        raise malformed(f"{where} must be an object")
+        raise bad_request(f"{where} must be an object")
     name = operation.get("op")
     if name not in _OPERATIONS:
-        raise inapplicable(f"Unexpected kind: {name if isinstance(name, str) else 'unknown'}")
+        raise patch_failed(f"Unexpected kind: {name if isinstance(name, str) else 'unknown'}")
     for pointer in ("path", "from") if name in _WITH_FROM else ("path",):
         text = operation.get(pointer)
         if not isinstance(text, str):
-            raise malformed(f"{where} ({name}) needs {pointer}, a JSON pointer")
+            raise bad_request(f"{where} ({name}) needs {pointer}, a JSON pointer")
         if text and not text.startswith("/"):
-            raise inapplicable(f"{name} operation does not apply: doc is missing path: {text}: missing value")
+            raise patch_failed(f"{name} operation does not apply: doc is missing path: {text}: missing value")
     if name in _WITH_VALUE and "value" not in operation:
-        raise malformed(f"{where} ({name}) needs a value")
+        raise bad_request(f"{where} ({name}) needs a value")
 
 
 class _Patcher:
@@ -91,13 +91,13 @@ class _Patcher:
     def _test(self, path: str, expected: Any) -> None:
         found = self._resolve(path, "test")
         if not (json_equal(found, expected) or _equal_numbers(found, expected)):
-            raise inapplicable(f"testing value {path} failed: test failed")
+            raise patch_failed(f"testing value {path} failed: test failed")
 
     def _copy(self, path: str) -> Any:
         value = self._resolve(path, "copy")
         self._copied_bytes += len(orjson.dumps(value))
         if self._copied_bytes > MAX_COPIED_BYTES:
-            raise inapplicable(
+            raise patch_failed(
                 f"Unable to complete the copy, the accumulated size increase of copy is {self._copied_bytes}, "
                 f"exceeding the limit {MAX_COPIED_BYTES}"
             )
@@ -150,7 +150,7 @@ class _Patcher:
         if isinstance(container, list):
             return container.pop(_parse_index(key, len(container), path, operation))
         if key not in container:
-            raise inapplicable(
+            raise patch_failed(
                 f"error in {operation} for path: '{path}': Unable to remove nonexistent key: {key}: missing value"
             )
         return container.pop(key)
@@ -183,17 +183,17 @@ def _get_child(container: Any, key: str, path: str, operation: str) -> Any:
 def _parse_index(key: str, size: int, path: str, operation: str) -> int:
     digits = key.removeprefix("-")
     if not (digits.isascii() and digits.isdigit()):
-        raise inapplicable(f"error in {operation} for path: '{path}': value was not a proper array index: '{key}'")
+        raise patch_failed(f"error in {operation} for path: '{path}': value was not a proper array index: '{key}'")
     index = int(key)
     if not -size <= index < size:
-        raise inapplicable(
+        raise patch_failed(
             f"error in {operation} for path: '{path}': Unable to access invalid index: {index}: invalid index referenced"
         )
     return index % size
 
 
 def _missing_path_error(path: str, operation: str) -> Exception:
-    return inapplicable(f'{operation} operation does not apply: doc is missing path: "{path}": missing value')
+    return patch_failed(f'{operation} operation does not apply: doc is missing path: "{path}": missing value')
 
 
 def _equal_numbers(left: Any, right: Any) -> bool:

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from standalone.patch.errors import malformed
+from kube.text import describe_type
+from standalone.status import bad_request
 
 
 def merge_patch(document: dict[str, Any], patch: Any) -> dict[str, Any]:
     """Return `document` with `patch` merged in. Null removes a key, and lists are replaced.
 
-    Raises PatchError 400 if the patch is not a JSON object.
+    Raises ApiError 400 if the patch is not a JSON object.
     """
     if not isinstance(patch, dict):
-        raise malformed(f"error decoding patch: a merge patch must be an object, got {_describe_type(patch)}")
+        raise bad_request(f"error decoding patch: a merge patch must be an object, got {describe_type(patch)}")
     return _merge(document, patch)
 
 
@@ -27,9 +28,3 @@ def _merge(target: Any, patch: dict[str, Any]) -> dict[str, Any]:
         else:
             result[name] = value
     return result
-
-
-def _describe_type(value: Any) -> str:
-    if value is None:
-        return "null"
-    return {bool: "a boolean", str: "a string", list: "a list"}.get(type(value), "a number")

@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from standalone.patch.errors import inapplicable, malformed, unsupported
 from standalone.resource import Resource
+from standalone.status import bad_request, patch_failed, unsupported_media_type
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,14 +65,14 @@ MergeMaps = Callable[[JsonObject, JsonObject, PatchMeta], JsonObject]
 
 
 def merge_items(original: list[Any], patch: list[Any], strategy: ListStrategy, merge_maps: MergeMaps) -> list[Any]:
-    """Merge two lists. Raises PatchError 422 if an item lacks its merge key or the item types differ."""
+    """Merge two lists. Raises ApiError 422 if an item lacks its merge key or the item types differ."""
     if not original and not patch:
         return original
     kinds = {dict if isinstance(item, dict) else list if isinstance(item, list) else None for item in original + patch}
     if list in kinds:
-        raise inapplicable("lists of lists are not supported")
+        raise patch_failed("lists of lists are not supported")
     if len(kinds) > 1:
-        raise inapplicable("list element types are not identical")
+        raise patch_failed("list element types are not identical")
     if kinds == {None}:
         return order_items(_deduplicate(original + patch), patch, original, "")
     return _merge_maps_by_key(original, patch, strategy, merge_maps)
@@ -83,7 +83,7 @@ def _merge_maps_by_key(
 ) -> list[Any]:
     key = strategy.key
     if not key:
-        raise inapplicable("cannot merge lists without merge key")
+        raise patch_failed("cannot merge lists without merge key")
     retained, patch_items = _apply_list_directives(original, patch, key)
     merged = list(retained)
     for item in patch_items:
@@ -109,13 +109,13 @@ def _apply_list_directives(original: list[Any], patch: list[Any], key: str) -> t
         elif directive == "replace":
             replaces = True
         elif _DIRECTIVE in item:
-            raise malformed(f"unknown patch type: {directive}; $patch must be replace or delete")
+            raise bad_request(f"unknown patch type: {directive}; $patch must be replace or delete")
     return (patch_items, []) if replaces else (retained, patch_items)
 
 
 def _get_merge_key(item: JsonObject, key: str) -> Any:
     if key not in item:
-        raise inapplicable(f"map: {item} does not contain declared merge key: {key}")
+        raise patch_failed(f"map: {item} does not contain declared merge key: {key}")
     return item[key]
 
 
@@ -167,15 +167,12 @@ _DELETE_VALUES: Final = "$deleteFromPrimitiveList/"
 def strategic_merge_patch(document: JsonObject, patch: Any, resource: Resource) -> JsonObject:
     """Return `document` with the strategic merge patch applied.
 
-    Raises PatchError: 400 if the patch is malformed, 415 for a custom resource, or 422 for a missing merge key.
+    Raises ApiError: 400 if the patch is malformed, 415 for a custom resource, or 422 for a missing merge key.
     """
     if resource.custom:
-        raise unsupported(
-            "the body of the request was in an unknown format - accepted media types include: "
-            "application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml"
-        )
+        raise unsupported_media_type(resource.patch_types)
     if not isinstance(patch, dict):
-        raise malformed("error decoding patch: a strategic merge patch must be an object")
+        raise bad_request("error decoding patch: a strategic merge patch must be an object")
     return _merge_maps(document, patch, get_patch_meta(resource))
 
 
@@ -200,7 +197,7 @@ def _apply_map_directive(patch: JsonObject) -> JsonObject:
         return {name: value for name, value in patch.items() if name != _DIRECTIVE}
     if directive == "delete":
         return {}
-    raise malformed(f"unknown patch type: {directive}; $patch must be replace or delete")
+    raise bad_request(f"unknown patch type: {directive}; $patch must be replace or delete")
 
 
 def _apply_retain_keys(original: JsonObject, patch: JsonObject) -> JsonObject:
@@ -208,10 +205,10 @@ def _apply_retain_keys(original: JsonObject, patch: JsonObject) -> JsonObject:
         return dict(original)
     retained = patch[_RETAIN_KEYS]
     if not isinstance(retained, list):
-        raise malformed("invalid patch format of retainKeys")
+        raise bad_request("invalid patch format of retainKeys")
     for name, value in patch.items():
         if value is not None and not name.startswith("$") and name not in retained:
-            raise malformed("invalid patch format of retainKeys")
+            raise bad_request("invalid patch format of retainKeys")
     return {name: value for name, value in original.items() if name in retained}
 
 
@@ -254,10 +251,10 @@ def strip_directives(value: Any) -> Any:
 
 def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: Any, fields: PatchMeta) -> None:
     if not isinstance(order, list) or not isinstance(patch_items, list | None):
-        raise malformed("invalid patch format of setElementOrder list")
+        raise bad_request("invalid patch format of setElementOrder list")
     current = result.get(name)
     if not isinstance(current, list | None):
-        raise malformed(f"$setElementOrder requires {name} to be a list")
+        raise bad_request(f"$setElementOrder requires {name} to be a list")
     if current is None and patch_items is None:
         return
     strategy = fields.lists.get(name)
@@ -273,7 +270,7 @@ def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: A
 
 def _delete_values(result: JsonObject, name: str, values: Any) -> None:
     if not isinstance(values, list):
-        raise malformed("invalid patch format of primitive list")
+        raise bad_request("invalid patch format of primitive list")
     current = result.get(name)
     if isinstance(current, list):
         result[name] = remove_values(current, values)

@@ -62,6 +62,6 @@ class ObjectTooLargeError(StoreError):
     """An encoded object exceeds the size limit."""
 
     def __init__(self, size_bytes: int, limit_bytes: int) -> None:
-        super().__init__(f"object of {size_bytes} bytes is over the limit of {limit_bytes} bytes")
+        super().__init__(f"the object is {size_bytes} bytes and the limit is {limit_bytes}")
         self.size_bytes = size_bytes
         self.limit_bytes = limit_bytes

@@ -11,8 +11,8 @@ from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
 from standalone.apiserver.kinds.crd import CRD_FINALIZER
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, has_condition
 from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget
-from standalone.apiserver.status import ApiError
 from standalone.apiserver.write import store_or_delete
+from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Record
 
 JsonObject = dict[str, Any]

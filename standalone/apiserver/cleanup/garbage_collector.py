@@ -20,8 +20,8 @@ from standalone.apiserver.delete import (
     delete,
 )
 from standalone.apiserver.request import GARBAGE_COLLECTOR, RequestTarget, WriteOptions
-from standalone.apiserver.status import ApiError
 from standalone.apiserver.write import update_object
+from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Key, Record
 
 JsonObject = dict[str, Any]

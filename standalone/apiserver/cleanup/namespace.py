@@ -14,8 +14,8 @@ from standalone.apiserver.kinds.core import NAMESPACE_FINALIZER
 from standalone.apiserver.kinds.crd import build_condition
 from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.request import NAMESPACE_CONTROLLER, RequestTarget
-from standalone.apiserver.status import ApiError
 from standalone.apiserver.write import store_or_delete
+from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Record
 
 JsonObject = dict[str, Any]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
-from standalone.apiserver.status import ApiError
+from standalone.status import ApiError
 from standalone.store.errors import StoreError
 from standalone.store.record import Record
 

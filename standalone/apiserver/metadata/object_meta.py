@@ -10,9 +10,9 @@ from datetime import datetime
 from typing import Any
 
 from standalone.apiserver.request import RequestTarget
-from standalone.apiserver.status import bad_request, invalid_object
 from standalone.schema.equality import json_equal
 from standalone.schema.errors import FieldError, FieldErrorType
+from standalone.status import bad_request, invalid_object
 
 JsonObject = dict[str, Any]
 

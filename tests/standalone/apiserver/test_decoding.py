@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from standalone.apiserver.decoding import MAX_EXPANDED_YAML_SIZE, decode_yaml
-from standalone.apiserver.status import ApiError
+from standalone.status import ApiError
 
 
 def bomb(depth: int) -> bytes:

@@ -7,7 +7,8 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from standalone.fields.apply import server_side_apply, track_update
+from standalone.fields.apply import server_side_apply
+from standalone.fields.managed_fields import track_update
 from standalone.schema.structural import StructuralSchema
 
 API_VERSION = "example.org/v1"

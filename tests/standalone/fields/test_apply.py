@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 from hypothesis import given
 
-from standalone.fields.apply import LAST_APPLIED, ApplyConflictError, ApplyError, server_side_apply
+from standalone.fields.apply import LAST_APPLIED, ApplyConflictError, server_side_apply
 from standalone.schema.structural import StructuralSchema, parse_node
+from standalone.status import ApiError
 from tests.standalone.fields.builder import (
     API_VERSION,
     OBJECTS,
@@ -91,7 +92,7 @@ def test_apply_conflict_reports_manager_and_field() -> None:
     live = apply(None, obj(zone="z", records=[{"name": "www", "ttl": 5}]))
     with pytest.raises(ApplyConflictError) as exc_info:
         apply(live, obj(zone="other", records=[{"name": "www", "ttl": 6}]), "bob")
-    assert exc_info.value.status_code == 409
+    assert exc_info.value.code == 409
     assert exc_info.value.message == (
         'Apply failed with 2 conflicts: conflicts with "alice":\n- .spec.records[name="www",type="A"].ttl\n- .spec.zone'
     )
@@ -224,7 +225,7 @@ def test_kubectl_migration_conflicts_with_later_edits() -> None:
     ],
 )
 def test_invalid_apply_patch_is_rejected(applied: dict[str, Any], status: int, message_text: str) -> None:
-    with pytest.raises(ApplyError) as exc_info:
+    with pytest.raises(ApiError) as exc_info:
         server_side_apply(
             None,
             applied,
@@ -236,14 +237,14 @@ def test_invalid_apply_patch_is_rejected(applied: dict[str, Any], status: int, m
             subresource="",
             now="2026-01-01T00:00:00Z",
         )
-    assert exc_info.value.status_code == status
+    assert exc_info.value.code == status
     assert message_text in exc_info.value.message
 
 
 def test_apply_rejects_managed_fields() -> None:
     applied = obj(zone="z")
     applied["metadata"]["managedFields"] = []
-    with pytest.raises(ApplyError, match="managedFields must be nil"):
+    with pytest.raises(ApiError, match="managedFields must be nil"):
         apply(None, applied)
 
 

@@ -9,8 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from standalone.patch import PatchError, json_patch
+from standalone.patch import json_patch
 from standalone.patch.json_patch import MAX_OPERATIONS
+from standalone.status import ApiError
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers(-5, 5) | st.text("ab/~", max_size=2),
@@ -98,22 +99,22 @@ def test_json_patch_produces_expected_document(document: Any, operations: Any, r
     ],
 )
 def test_invalid_json_patch_reports_status_and_message(operations: Any, status: int, message_text: str) -> None:
-    with pytest.raises(PatchError) as exc_info:
+    with pytest.raises(ApiError) as exc_info:
         json_patch({"a": 1, "l": []}, operations)
-    assert exc_info.value.status_code == status
+    assert exc_info.value.code == status
     assert message_text in exc_info.value.message
 
 
 def test_failed_json_patch_leaves_document_unchanged() -> None:
     document = {"a": {"b": [1]}}
-    with pytest.raises(PatchError):
+    with pytest.raises(ApiError):
         json_patch(document, [{"op": "add", "path": "/a/b/0", "value": 0}, {"op": "test", "path": "/a", "value": 1}])
     assert document == {"a": {"b": [1]}}
 
 
 def test_copy_operations_are_size_limited() -> None:
     doubling = [{"op": "copy", "from": "/a", "path": "/a/-"}] * 40
-    with pytest.raises(PatchError, match="exceeding the limit"):
+    with pytest.raises(ApiError, match="exceeding the limit"):
         json_patch({"a": ["x" * 1000]}, doubling)
 
 

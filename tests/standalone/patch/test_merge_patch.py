@@ -9,7 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from standalone.patch import PatchError, merge_patch
+from standalone.patch import merge_patch
+from standalone.status import ApiError
 
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers(-5, 5) | st.text("ab", max_size=2),
@@ -40,9 +41,9 @@ def test_merge_patch_matches_rfc_examples(document: Any, patch: Any, result: Any
 
 @pytest.mark.parametrize(("patch", "found"), [(None, "null"), ([], "a list"), ("x", "a string"), (1, "a number")])
 def test_merge_patch_must_be_an_object(patch: Any, found: str) -> None:
-    with pytest.raises(PatchError, match=f"must be an object, got {found}") as exc_info:
+    with pytest.raises(ApiError, match=f"must be an object, got {found}") as exc_info:
         merge_patch({}, patch)
-    assert exc_info.value.status_code == 400
+    assert exc_info.value.code == 400
 
 
 @given(OBJECTS, OBJECTS)

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
-from standalone.patch import PatchError, json_patch, strategic_merge_patch
+from standalone.patch import json_patch, strategic_merge_patch
 from standalone.resource import Resource
+from standalone.status import ApiError
 from tests.standalone.vectors import load_vectors
 
 SERVICE = Resource("", "v1", "services", "service", "Service", "ServiceList", True)
@@ -36,7 +37,7 @@ def test_patches_match_recorded_kubernetes_results(case: dict[str, Any]) -> None
         return strategic_merge_patch(document, patch, SERVICE)
 
     if case.get("refused"):
-        with pytest.raises(PatchError):
+        with pytest.raises(ApiError):
             patched()
     else:
         assert patched() == case["result"]
@@ -100,7 +101,7 @@ def test_nested_lists_are_merged_by_key() -> None:
 def test_invalid_strategic_patch_reports_status_and_message(
     patch: Any, resource: Resource, status: int, message_text: str
 ) -> None:
-    with pytest.raises(PatchError) as exc_info:
+    with pytest.raises(ApiError) as exc_info:
         strategic_merge_patch({"metadata": {}, "spec": {"ports": [{"port": 53}]}}, patch, resource)
-    assert exc_info.value.status_code == status
+    assert exc_info.value.code == status
     assert message_text in exc_info.value.message

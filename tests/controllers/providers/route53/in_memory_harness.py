@@ -29,8 +29,8 @@ from kube.errors import Invalid
 from kube.informer import Informer
 from kube.objects import ObjectKey
 from kube.ratelimit import KeyedRateLimiter, RateLimiter, RateLimitPolicy
-from standalone.patch.errors import PatchError
 from standalone.patch.json_patch import json_patch
+from standalone.status import ApiError
 from tests.controllers.providers.route53 import harness
 from tests.controllers.providers.route53.fake.server import FakeAws
 
@@ -208,7 +208,7 @@ class InMemoryHarness:
     ) -> Object:
         try:
             patched = json_patch(copy.deepcopy(self.unit), [dict(each) for each in ops])
-        except PatchError as error:
+        except ApiError as error:
             raise Invalid(str(error)) from error
         if subresource == "status":
             self.unit["status"] = patched["status"]

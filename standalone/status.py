@@ -27,13 +27,14 @@ class ApiError(Exception):
         self.reason = reason
         self.message = message
         self.details = details
+        self.metadata: JsonObject = {}
 
     @property
     def status(self) -> JsonObject:
         status: JsonObject = {
             "kind": "Status",
             "apiVersion": "v1",
-            "metadata": {},
+            "metadata": self.metadata,
             "status": "Failure",
             "message": self.message,
         }
@@ -92,13 +93,13 @@ def version_conflict(resource: Resource, name: str) -> ApiError:
     return conflict(resource, name, detail)
 
 
-def apply_conflict(message: str, causes: Sequence[JsonObject]) -> ApiError:
-    """Build the server-side apply error for fields owned by other managers."""
-    return ApiError(409, "Conflict", message, {"causes": list(causes)})
-
-
 def bad_request(message: str) -> ApiError:
     return ApiError(400, "BadRequest", message)
+
+
+def patch_failed(message: str) -> ApiError:
+    """Build the error for a well-formed patch that does not apply to the document."""
+    return ApiError(422, "Invalid", f"the server rejected our request due to an error in our request: {message}")
 
 
 def unauthorized() -> ApiError:
@@ -160,19 +161,8 @@ def list_expired(next_token: str | None) -> ApiError:
         "results. Continuing with the provided token results in an inconsistent list - objects that were created, "
         "modified, or deleted between the time the first chunk was returned and now may show up in the list.",
     )
-    return ContinueExpiredError(error, next_token)
-
-
-class ContinueExpiredError(ApiError):
-    """A continue token has expired. The Status metadata carries a replacement token."""
-
-    def __init__(self, error: ApiError, next_token: str) -> None:
-        super().__init__(error.code, error.reason, error.message)
-        self.next_token = next_token
-
-    @property
-    def status(self) -> JsonObject:
-        return super().status | {"metadata": {"continue": self.next_token}}
+    error.metadata["continue"] = next_token
+    return error
 
 
 def watch_expired(requested: int, oldest: int) -> ApiError:
@@ -188,13 +178,7 @@ def version_too_large(requested: int, current: int) -> ApiError:
     return error
 
 
-def body_too_large(limit_bytes: int) -> ApiError:
-    message = f"Request entity too large: limit is {limit_bytes}"
-    return ApiError(413, "RequestEntityTooLarge", message, {})
-
-
-def object_too_large(size_bytes: int, limit_bytes: int) -> ApiError:
-    message = f"etcdserver: request is too large: the object is {size_bytes} bytes and the limit is {limit_bytes}"
+def too_large(message: str) -> ApiError:
     return ApiError(413, "RequestEntityTooLarge", message, {})
 
 
