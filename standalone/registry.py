@@ -26,7 +26,7 @@ class Registry:
         self._crds: dict[str, Crd] = {item["metadata"]["name"]: item for item in crds}
         self._virtual_resources: list[Resource] = []
         self._resources: dict[GroupVersionResource, Resource] = {}
-        self._schemas: dict[GroupVersionResource, StructuralSchema | None] = {}
+        self._schemas: dict[GroupVersionResource, StructuralSchema] = {}
         self._rebuild()
 
     def lookup(self, group: str, version: str, plural: str) -> Resource | None:
@@ -49,8 +49,8 @@ class Registry:
     def list_crds(self, group: str) -> list[Crd]:
         return [item for item in tuple(self._crds.values()) if item["spec"]["group"] == group]
 
-    def schema(self, resource: Resource) -> StructuralSchema | None:
-        """Return the resource's compiled schema, or None if it has no schema.
+    def schema(self, resource: Resource) -> StructuralSchema:
+        """Return the resource's compiled schema.
 
         An in-flight request can still refer to a schema from before a CRD update. That schema is not cached.
         """
@@ -58,8 +58,6 @@ class Registry:
         schemas = self._schemas
         if gvr in schemas:
             return schemas[gvr]
-        if resource.schema is None:
-            return None
         schema = (
             StructuralSchema.from_stored(resource.schema)
             if resource not in BUILTIN_RESOURCES

@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
+JsonObject = dict[str, Any]
+
+ANY_CONTENT: Mapping[str, Any] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 STANDARD_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 
@@ -35,7 +38,7 @@ class PrinterColumn:
 class Resource:
     """One served version of an API resource.
 
-    `schema` is its openAPIV3Schema, or None to accept any content. All versions share one `storage_key`.
+    `schema` is its openAPIV3Schema. All versions share one `storage_key`.
     """
 
     group: str
@@ -48,12 +51,11 @@ class Resource:
     short_names: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
     has_status: bool = False
-    schema: Mapping[str, Any] | None = None
+    schema: Mapping[str, Any] = field(default_factory=lambda: ANY_CONTENT)
     printer_columns: tuple[PrinterColumn, ...] = ()
     verbs: tuple[str, ...] = STANDARD_VERBS
     custom: bool = False
     """Whether a CustomResourceDefinition defines the resource."""
-    annotations: Mapping[str, str] = field(default_factory=dict)
     storage_group: str | None = None
     """Overrides the group used for storage. For example, events.k8s.io Events are stored as core Events."""
     has_generation: bool = False

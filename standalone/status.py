@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import Any
 
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import FieldError
 from standalone.schema.errors import invalid as invalid_value
-
-JsonObject = dict[str, Any]
 
 
 class ApiError(Exception):
@@ -95,6 +92,12 @@ def version_conflict(resource: Resource, name: str) -> ApiError:
 
 def bad_request(message: str) -> ApiError:
     return ApiError(400, "BadRequest", message)
+
+
+def undecodable(resource: Resource, detail: str) -> ApiError:
+    """Build the error for an object with unknown fields or values of the wrong type."""
+    kind = resource.kind
+    return bad_request(f'{kind} in version "{resource.version}" cannot be handled as a {kind}: {detail}')
 
 
 def patch_failed(message: str) -> ApiError:

@@ -33,61 +33,30 @@ from controllers.manifests import definitions
 from kube.errors import Conflict, StatusCause
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from standalone.apiserver.metadata.object_meta import update_generation
-from standalone.apiserver.metadata.validation import validate_object_meta, validate_object_meta_update
-from standalone.apiserver.request import RequestTarget
+from standalone.apiserver.metadata.validation import validate_object_meta
 from standalone.fields.apply import ApplyConflictError, server_side_apply, validate_types
-from standalone.fields.merge_schema import get_merge_schema
-from standalone.resource import Resource
-from standalone.schema.structural import StructuralSchema
+from standalone.fields.merge_schema import derive_merge_schema
+from standalone.openapi.builtin import get_builtin_schema
+from standalone.schema.structural import StructuralSchema, parse_node
 from standalone.status import ApiError
 
 Manifest = dict[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
-class ObjectValidator:
-    """Metadata and schema validation for one kind. If `schema` is None, only the metadata is validated."""
+def _load_schema(ref: ResourceRef) -> StructuralSchema:
+    """Return the schema of a bundled CRD or of a built-in kind."""
+    for crd in definitions():
+        if crd["metadata"]["name"] == f"{ref.plural}.{ref.group}":
+            return StructuralSchema.parse(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+    return StructuralSchema(parse_node(get_builtin_schema(ref.group, ref.version, ref.kind)))
 
-    target: RequestTarget
-    schema: StructuralSchema | None
 
-    @classmethod
-    def for_resource(cls, ref: ResourceRef) -> ObjectValidator:
-        """Create a validator, using the bundled CRD's schema if there is one."""
-        name = f"{ref.plural}.{ref.group}"
-        schemas = [
-            StructuralSchema.parse(each["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
-            for each in definitions()
-            if each["metadata"]["name"] == name
-        ]
-        resource = Resource(
-            ref.group, ref.version, ref.plural, ref.kind.lower(), ref.kind, f"{ref.kind}List", ref.namespaced
-        )
-        return cls(RequestTarget(resource), schemas[0] if schemas else None)
-
-    def check_types(self, applied: Manifest) -> list[str]:
-        """Return errors for unknown fields and type mismatches."""
-        return [error.removeprefix(".") for error in validate_types(get_merge_schema(self.schema, applied), applied)]
-
-    def prune_and_default(self, obj: Manifest, live: Manifest | None) -> list[str]:
-        """Prune and default `obj` in place, and return an error for each pruned field."""
-        if self.schema is None:
-            return []
-        unknown = self.schema.prune(obj, live)
-        self.schema.default(obj, live)
-        return [f"{path}: unknown field" for path in unknown]
-
-    def validate(self, obj: Manifest, live: Manifest | None) -> list[str]:
-        """Return the metadata and schema errors."""
-        metadata = obj["metadata"]
-        target = self.target
-        found = (
-            validate_object_meta(target, metadata)
-            if live is None
-            else validate_object_meta_update(target, metadata, live["metadata"])
-        )
-        found += self.schema.validate(obj, live) if self.schema is not None else []
-        return [error.message for error in found]
+def _validate_object(ref: ResourceRef, schema: StructuralSchema, obj: Manifest, live: Manifest | None) -> list[str]:
+    """Prune and default `obj` in place, and return its unknown fields and its metadata and schema errors."""
+    unknown = [f"{path}: unknown field" for path in schema.prune(obj, live)]
+    schema.default(obj, live)
+    errors = validate_object_meta(ref.group, ref.plural, obj, live) + schema.validate(obj, live)
+    return merge_errors(unknown, (error.message for error in errors))
 
 
 async def run_admission(hook: AdmissionHook | None, obj: Manifest, live: Manifest | None) -> list[str]:
@@ -190,7 +159,7 @@ class DryRun:
             for key, obj in found.items():
                 self._parse(ref, key, obj)
         self.before = self._parsed.snapshot()
-        self._validators = {ref: ObjectValidator.for_resource(ref) for ref in PARSERS}
+        self._schemas = {ref: _load_schema(ref) for ref in PARSERS}
         self._hooks = {hook.resource: hook for hook in AdmissionHandlers(self).hooks() if hook.subresource is None}
         self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
 
@@ -257,22 +226,20 @@ class DryRun:
         self, ref: ResourceRef, content: Manifest, live: Manifest | None
     ) -> tuple[list[str], Manifest | None]:
         """Return all errors in a manifest, and the merged object."""
-        validator, hook = self._validators[ref], self._hooks.get(ref)
+        schema, hook = self._schemas[ref], self._hooks.get(ref)
         try:
-            obj = self._apply(ref, content, live, validator.schema)
+            obj = self._apply(ref, content, live, schema)
         except ApplyConflictError as conflict:
             causes = tuple(StatusCause(cause["field"], cause["reason"], cause["message"]) for cause in conflict.causes)
             return list(format_api_error(Conflict(conflict.message, causes=causes))), None
         except ApiError as error:
             # The API server would stop here. Run admission anyway to report all errors at once.
-            undeclared = validator.check_types(content) or [error.message]
-            return merge_errors(undeclared, await run_admission(hook, content, live)), None
-        found = merge_errors(validator.prune_and_default(obj, live), validator.validate(obj, live))
+            undeclared = [each.removeprefix(".") for each in validate_types(derive_merge_schema(schema), content)]
+            return merge_errors(undeclared or [error.message], await run_admission(hook, content, live)), None
+        found = _validate_object(ref, schema, obj, live)
         return merge_errors(found, await run_admission(hook, obj, live)), obj
 
-    def _apply(
-        self, ref: ResourceRef, content: Manifest, live: Manifest | None, schema: StructuralSchema | None
-    ) -> Manifest:
+    def _apply(self, ref: ResourceRef, content: Manifest, live: Manifest | None, schema: StructuralSchema) -> Manifest:
         obj = copy.deepcopy(
             server_side_apply(
                 live,

@@ -9,16 +9,15 @@ import uuid
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
 
 import structlog
 
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
+from standalone.resource import JsonObject
 from standalone.status import ApiError, internal_error
 
 log = structlog.get_logger()
 
-JsonObject = dict[str, Any]
 AdmissionHandler = Callable[[JsonObject], Awaitable[JsonObject]]
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from kube.timestamp import format_now
 from standalone.apiserver.admission import AdmissionChain
@@ -15,7 +15,7 @@ from standalone.apiserver.kinds.strategy import CUSTOM_RESOURCE_STRATEGY, DEFAUL
 from standalone.apiserver.request import RequestTarget
 from standalone.apiserver.scheduling import SerialExecutor
 from standalone.registry import Registry
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.status import ApiError, forbidden, not_found
 from standalone.store.record import Key, Record
 from standalone.store.store import Store
@@ -52,7 +52,6 @@ BUILTIN_STRATEGIES: Mapping[tuple[str, str], Strategy] = {
 }
 
 
-JsonObject = dict[str, Any]
 Result = TypeVar("Result")
 
 
@@ -80,7 +79,7 @@ class ApiContext:
         """Run `work`, using a thread if the object is large or its schema is expensive to validate."""
         resource = target.resource
         schema = self.registry.schema(resource)
-        if resource == CUSTOM_RESOURCE_DEFINITION or (schema is not None and schema.is_expensive):
+        if resource == CUSTOM_RESOURCE_DEFINITION or schema.is_expensive:
             return await self.slow_executor.run_in_thread(work)
         return await self.executor.run(size_bytes, work)
 

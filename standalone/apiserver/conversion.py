@@ -5,14 +5,10 @@ Custom resources only change apiVersion (conversion strategy None). Events also 
 
 from __future__ import annotations
 
-from typing import Any
-
 import orjson
 
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.store.record import Record
-
-JsonObject = dict[str, Any]
 
 _TO_EVENTS_GROUP = {
     "count": "deprecatedCount",

@@ -13,6 +13,7 @@ from standalone.apiserver.conversion import decode_record
 from standalone.apiserver.kinds import core
 from standalone.apiserver.request import Query, RequestTarget, UserInfo, WriteOptions, parse_dry_run
 from standalone.apiserver.scheduling import TimeSlice
+from standalone.resource import JsonObject
 from standalone.schema.errors import invalid, not_supported
 from standalone.status import (
     ApiError,
@@ -24,8 +25,6 @@ from standalone.status import (
     success_status,
 )
 from standalone.store.record import Record
-
-JsonObject = dict[str, Any]
 
 FOREGROUND_FINALIZER = "foregroundDeletion"
 ORPHAN_FINALIZER = "orphan"

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any
 
 import orjson
 
@@ -13,11 +12,9 @@ from standalone.apiserver.conversion import decode_record, encode_record
 from standalone.apiserver.read import Page
 from standalone.apiserver.scheduling import split_batches
 from standalone.printing.table import IncludeObject, build_rows, build_table
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.status import not_acceptable
 from standalone.store.record import Record
-
-JsonObject = dict[str, Any]
 
 JSON = "application/json"
 

@@ -9,7 +9,7 @@ from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
 from standalone.apiserver.write import UpdateFunction, create_object, update_object
 from standalone.fields.apply import server_side_apply
 from standalone.patch import json_patch, merge_patch, strategic_merge_patch
-from standalone.resource import PatchType, Resource
+from standalone.resource import JsonObject, PatchType, Resource
 from standalone.schema.errors import forbidden, required
 from standalone.status import (
     ApiError,
@@ -18,8 +18,6 @@ from standalone.status import (
     invalid_options,
     unsupported_media_type,
 )
-
-JsonObject = dict[str, Any]
 
 
 def parse_patch_type(resource: Resource, media_type: str) -> PatchType:

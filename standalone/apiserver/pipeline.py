@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.kinds.resources import coerce_value
 from standalone.apiserver.metadata.object_meta import normalize_metadata
 from standalone.apiserver.metadata.validation import (
     collect_metadata_warnings,
     validate_object_meta,
-    validate_object_meta_update,
 )
 from standalone.apiserver.request import FieldValidation, RequestTarget, WriteOptions
 from standalone.fields.managed_fields import track_update
+from standalone.resource import JsonObject
 from standalone.schema.errors import FieldError, FieldErrorType
 from standalone.schema.structural import StructuralSchema
-from standalone.status import bad_request, invalid_object
-
-JsonObject = dict[str, Any]
+from standalone.status import invalid_object, undecodable
 
 
 def normalize_object(
@@ -34,52 +30,33 @@ def normalize_object(
         target.resource, obj["metadata"], live["metadata"] if live is not None else {}
     )
     schema = api.registry.schema(target.resource)
-    if schema is not None:
-        unknown += schema.prune(obj, live)
-        decode_errors = [] if target.resource.custom else _coerce_builtin(schema, obj)
-        schema.default(obj, live)  # Also drops nulls, which built-in kinds accept for any type.
-        if not target.resource.custom:
-            _check_types(target, schema, obj, decode_errors)
+    unknown += schema.prune(obj, live)
+    if target.resource.custom:
+        schema.default(obj, live)
+    else:
+        _decode_builtin(target, schema, obj, live)
     warnings = [f'duplicate field "{path}"' for path in options.duplicate_fields]
     warnings += [f'unknown field "{path}"' for path in unknown]
     if warnings and options.field_validation is FieldValidation.STRICT:
-        kind, version = target.resource.kind, target.resource.version
-        errors = ", ".join(warnings)
-        raise bad_request(
-            f'{kind} in version "{version}" cannot be handled as a {kind}: strict decoding error: {errors}'
-        )
+        raise undecodable(target.resource, f"strict decoding error: {', '.join(warnings)}")
     return [*(warnings if options.field_validation is FieldValidation.WARN else []), *metadata_warnings]
 
 
-def _coerce_builtin(schema: StructuralSchema, obj: JsonObject) -> list[FieldError]:
-    """Coerce a built-in object's fields in place and return any decoding errors."""
+def _decode_builtin(target: RequestTarget, schema: StructuralSchema, obj: JsonObject, live: JsonObject | None) -> None:
+    """Coerce and default a built-in object in place. Raises ApiError 400, because strategies rely on correct types."""
     errors: list[FieldError] = []
     members = coerce_value(schema.root, {name: value for name, value in obj.items() if name != "metadata"}, "", errors)
     obj.update(members)
-    return errors
-
-
-def _check_types(
-    target: RequestTarget, schema: StructuralSchema, obj: JsonObject, decode_errors: list[FieldError]
-) -> None:
-    """Raise ApiError 400 for decoding and type errors. Strategy hooks rely on correct types."""
-    errors = decode_errors + [error for error in schema.validate(obj) if error.kind is FieldErrorType.TYPE_INVALID]
+    schema.default(obj, live)  # Also drops nulls, which built-in kinds accept for any type.
+    errors += [error for error in schema.validate(obj) if error.kind is FieldErrorType.TYPE_INVALID]
     if errors:
-        kind, detail = target.resource.kind, "; ".join(error.message for error in errors)
-        raise bad_request(f'{kind} in version "{target.resource.version}" cannot be handled as a {kind}: {detail}')
+        raise undecodable(target.resource, "; ".join(error.message for error in errors))
 
 
 def validate_object(api: ApiContext, target: RequestTarget, obj: JsonObject, live: JsonObject | None) -> None:
     """Run metadata, schema and kind-specific validation. Raises ApiError 422 listing all errors."""
-    metadata = obj["metadata"]
-    errors = (
-        validate_object_meta(target, metadata)
-        if live is None
-        else validate_object_meta_update(target, metadata, live["metadata"])
-    )
-    schema = api.registry.schema(target.resource)
-    if schema is not None:
-        errors.extend(schema.validate(obj, live))
+    errors = validate_object_meta(target.resource.group, target.resource.plural, obj, live)
+    errors.extend(api.registry.schema(target.resource).validate(obj, live))
     errors.extend(api.get_strategy(target.resource).validate(api.build_write_request(obj, live)))
     if errors:
         raise invalid_object(target.resource, target.name, errors)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import binascii
 from dataclasses import dataclass
-from typing import Any
 
 import orjson
 
@@ -13,7 +12,7 @@ from standalone.apiserver.context import ApiContext
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import TimeSlice
 from standalone.apiserver.selector import Matcher, build_matcher, get_selected_name
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import forbidden, not_supported
 from standalone.status import (
     ApiError,
@@ -25,8 +24,6 @@ from standalone.status import (
 )
 from standalone.store.errors import VersionTooOldError
 from standalone.store.record import Key, Record
-
-JsonObject = dict[str, Any]
 
 EXACT = "Exact"
 NOT_OLDER_THAN = "NotOlderThan"

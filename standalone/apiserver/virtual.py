@@ -13,11 +13,10 @@ from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.metadata.object_meta import check_identity
 from standalone.apiserver.pipeline import normalize_object
 from standalone.apiserver.request import RequestTarget, WriteOptions
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import FieldError, FieldErrorType, invalid
 from standalone.status import invalid_object, method_not_allowed
 
-JsonObject = dict[str, Any]
 VirtualHandler = Callable[[Mapping[str, Any]], JsonObject]
 GroupVersionResource = tuple[str, str, str]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
-from typing import Any
 
 import orjson
 
@@ -15,12 +14,11 @@ from standalone.apiserver.read import NOT_OLDER_THAN, RESOURCE_VERSION_MATCH, ch
 from standalone.apiserver.request import ListOptions, RequestTarget
 from standalone.apiserver.scheduling import split_batches
 from standalone.apiserver.selector import Matcher, build_matcher
+from standalone.resource import JsonObject
 from standalone.status import ApiError, watch_expired
 from standalone.store.errors import VersionTooOldError
 from standalone.store.history import Subscription
 from standalone.store.record import Event, EventType, Record
-
-JsonObject = dict[str, Any]
 
 BOOKMARK_INTERVAL_S = 60.0
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Any
 
 from standalone.apiserver.admission import Operation
 from standalone.apiserver.context import ApiContext, WriteResult
@@ -17,6 +16,7 @@ from standalone.apiserver.metadata.object_meta import (
 )
 from standalone.apiserver.pipeline import normalize_object, update_managed_fields, validate_object
 from standalone.apiserver.request import RequestTarget, UserInfo, WriteOptions
+from standalone.resource import JsonObject
 from standalone.schema.equality import json_equal
 from standalone.status import (
     already_exists,
@@ -27,8 +27,6 @@ from standalone.status import (
     version_missing,
 )
 from standalone.store.record import Record
-
-JsonObject = dict[str, Any]
 
 
 async def create_object(
@@ -78,7 +76,7 @@ def _prepare_new_object(
             update_managed_fields(api, target, None, obj, options.manager, now)
         validate_object(api, target, obj, None)
         schema = api.registry.schema(target.resource)
-        if schema is not None and target.resource.custom and target.resource.has_status:
+        if target.resource.custom and target.resource.has_status:
             # Restore the default status, which kube-apiserver does when it reads the object back from storage.
             defaults: JsonObject = {}
             schema.default(defaults, None)

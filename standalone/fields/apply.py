@@ -38,7 +38,7 @@ from standalone.fields.managed_fields import (
     without_managed_fields,
 )
 from standalone.fields.merge import merge, prune_unapplied
-from standalone.fields.merge_schema import MergeSchema, get_merge_schema
+from standalone.fields.merge_schema import MergeSchema, derive_merge_schema
 from standalone.schema.equality import json_equal
 from standalone.schema.go_format import quote
 from standalone.schema.node import ListType
@@ -221,7 +221,7 @@ def server_side_apply(
     *,
     manager: str,
     force: bool,
-    schema: StructuralSchema | None,
+    schema: StructuralSchema,
     api_version: str,
     kind: str,
     subresource: str,
@@ -238,7 +238,7 @@ def server_side_apply(
         ApiError: The patch has the wrong version or kind, sets managedFields, or does not match the schema.
     """
     _check_apply_patch(applied, api_version, kind)
-    merge_schema = get_merge_schema(schema, applied)
+    merge_schema = derive_merge_schema(schema)
     _check_patch_types(merge_schema, applied)
     start = without_managed_fields(live or {})
     request = _ApplyRequest(

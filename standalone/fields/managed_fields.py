@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from standalone.fields.compare import Comparison, compare
 from standalone.fields.fieldset import FieldSet, difference, intersection, recursive_difference, union
-from standalone.fields.merge_schema import MergeSchema, get_merge_schema
+from standalone.fields.merge_schema import MergeSchema, derive_merge_schema
 from standalone.schema.structural import StructuralSchema
 
 MAX_UPDATE_MANAGERS: Final = 10
@@ -212,7 +212,7 @@ def track_update(
     new: dict[str, Any],
     *,
     manager: str,
-    schema: StructuralSchema | None,
+    schema: StructuralSchema,
     api_version: str,
     subresource: str,
     now: str,
@@ -229,7 +229,7 @@ def track_update(
     if managers or old is None:
         managers = update_managers(
             managers,
-            get_merge_schema(schema, new),
+            derive_merge_schema(schema),
             before,
             after,
             manager_id=update_manager_id(manager, api_version, subresource),

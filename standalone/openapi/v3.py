@@ -9,10 +9,9 @@ from typing import Any
 import orjson
 
 from standalone.discovery import version_info
-from standalone.openapi.builtin import META_DOCUMENT, get_builtin_schema, load_document
+from standalone.openapi.builtin import META_DOCUMENT, META_PREFIX, load_document
 from standalone.resource import Resource
 
-META_PREFIX = "io.k8s.apimachinery.pkg.apis.meta.v1."
 _INT_OR_STRING = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
 
 _API_VERSION = {
@@ -20,7 +19,6 @@ _API_VERSION = {
     "description": "The API version of this object: GROUP/VERSION, or VERSION for the core group.",
 }
 _KIND = {"type": "string", "description": "The type of this object, in CamelCase. It cannot be changed."}
-_ANY_CONTENT: Mapping[str, Any] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 
 
 def schema_ref(name: str) -> dict[str, str]:
@@ -48,19 +46,6 @@ def build_components(resource: Resource) -> dict[str, dict[str, Any]]:
     return components
 
 
-def meta_components() -> Mapping[str, Mapping[str, Any]]:
-    """Return the shared meta.k8s.io/v1 schemas by component name."""
-    return load_document(META_DOCUMENT)
-
-
-def get_root_schema(resource: Resource) -> Mapping[str, Any]:
-    """Return the resource's schema, falling back to the built-in schema and then to one that allows anything."""
-    if resource.schema is not None:
-        return resource.schema
-    described = None if resource.custom else get_builtin_schema(resource.group, resource.version, resource.kind)
-    return _ANY_CONTENT if described is None else described
-
-
 def _with_int_or_string(schema: Mapping[str, Any]) -> Mapping[str, Any]:
     """Replace x-kubernetes-int-or-string with a reference to IntOrString, which `kubectl explain` displays."""
     if schema.get("x-kubernetes-int-or-string"):
@@ -74,7 +59,7 @@ def _with_int_or_string(schema: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _build_kind_schema(resource: Resource) -> dict[str, Any]:
-    schema = get_root_schema(resource) if resource.custom else _with_int_or_string(get_root_schema(resource))
+    schema = resource.schema if resource.custom else _with_int_or_string(resource.schema)
     own = schema.get("properties", {})
     metadata = _build_metadata_schema(
         own.get("metadata", {}).get("description", "Standard object metadata."), "ObjectMeta"
@@ -146,7 +131,7 @@ def v3_index(resources: Sequence[Resource]) -> dict[str, Any]:
 def v3_hash(group_version: str, resources: Sequence[Resource]) -> str:
     """Return a hash that changes whenever the group version's document changes."""
     identity = [
-        [item.kind, item.list_kind, item.plural, item.namespaced, item.has_status, item.verbs, get_root_schema(item)]
+        [item.kind, item.list_kind, item.plural, item.namespaced, item.has_status, item.verbs, item.schema]
         for item in _select_resources(group_version, resources)
     ]
     digest = hashlib.sha512(_FORMAT_VERSION.encode())
@@ -163,7 +148,7 @@ def v3_document(group_version: str, resources: Sequence[Resource]) -> dict[str, 
 def build_document(resources: Sequence[Resource]) -> dict[str, Any]:
     """Return an OpenAPI v3 document that describes `resources`."""
     paths: dict[str, Any] = {}
-    schemas: dict[str, Any] = dict(meta_components())
+    schemas: dict[str, Any] = dict(load_document(META_DOCUMENT))
     for resource in resources:
         paths.update(build_paths(resource))
         schemas.update(build_components(resource))

@@ -5,66 +5,30 @@ Supports the `$patch`, `$retainKeys`, `$setElementOrder` and `$deleteFromPrimiti
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from standalone.resource import Resource
+from standalone.openapi.builtin import OBJECT_META
+from standalone.resource import JsonObject, Resource
 from standalone.status import bad_request, patch_failed, unsupported_media_type
-
-
-@dataclass(frozen=True, slots=True)
-class ListStrategy:
-    """The merge strategy of a list. `key` is the patchMergeKey, or empty for a list of scalars."""
-
-    key: str
-    items: PatchMeta
-
-
-@dataclass(frozen=True, slots=True)
-class PatchMeta:
-    """Merge strategies for an object's lists and nested objects."""
-
-    lists: Mapping[str, ListStrategy] = field(default_factory=dict)
-    maps: Mapping[str, PatchMeta] = field(default_factory=dict)
-
-    def child(self, name: str) -> PatchMeta:
-        return self.maps.get(name, NO_MERGED_LISTS)
-
-
-NO_MERGED_LISTS: Final = PatchMeta()
-
-
-def _merge_by(key: str, items: PatchMeta = NO_MERGED_LISTS) -> ListStrategy:
-    return ListStrategy(key, items)
-
-
-_METADATA: Final = PatchMeta({"ownerReferences": _merge_by("uid"), "finalizers": _merge_by("")})
-_CONDITIONS: Final = PatchMeta({"conditions": _merge_by("type")})
-_KINDS: Final[Mapping[tuple[str, str], PatchMeta]] = {
-    ("", "Namespace"): PatchMeta(maps={"status": _CONDITIONS}),
-    ("", "Service"): PatchMeta(maps={"spec": PatchMeta({"ports": _merge_by("port")}), "status": _CONDITIONS}),
-    ("", "ServiceAccount"): PatchMeta({"secrets": _merge_by("name")}),
-    ("apiregistration.k8s.io", "APIService"): PatchMeta(maps={"status": _CONDITIONS}),
-    ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration"): PatchMeta(
-        {"webhooks": _merge_by("name", PatchMeta({"matchConditions": _merge_by("name")}))}
-    ),
-}
-
-
-def get_patch_meta(resource: Resource) -> PatchMeta:
-    """Return the list merge strategies for a kind, including its metadata."""
-    own = _KINDS.get((resource.group, resource.kind), NO_MERGED_LISTS)
-    return PatchMeta(own.lists, {**own.maps, "metadata": _METADATA})
-
 
 _DIRECTIVE: Final = "$patch"
 
-JsonObject = dict[str, Any]
-MergeMaps = Callable[[JsonObject, JsonObject, PatchMeta], JsonObject]
+_MERGE_KEY: Final = "x-kubernetes-patch-merge-key"
+
+Schema = Mapping[str, Any]
 
 
-def merge_items(original: list[Any], patch: list[Any], strategy: ListStrategy, merge_maps: MergeMaps) -> list[Any]:
+def _get_child(schema: Schema, name: str) -> Schema:
+    child: Schema = schema.get("properties", {}).get(name, {})
+    return child
+
+
+def _is_merged_list(schema: Schema) -> bool:
+    return schema.get("x-kubernetes-patch-strategy") == "merge"
+
+
+def merge_items(original: list[Any], patch: list[Any], schema: Schema) -> list[Any]:
     """Merge two lists. Raises ApiError 422 if an item lacks its merge key or the item types differ."""
     if not original and not patch:
         return original
@@ -75,13 +39,11 @@ def merge_items(original: list[Any], patch: list[Any], strategy: ListStrategy, m
         raise patch_failed("list element types are not identical")
     if kinds == {None}:
         return order_items(_deduplicate(original + patch), patch, original, "")
-    return _merge_maps_by_key(original, patch, strategy, merge_maps)
+    return _merge_maps_by_key(original, patch, schema)
 
 
-def _merge_maps_by_key(
-    original: list[Any], patch: list[Any], strategy: ListStrategy, merge_maps: MergeMaps
-) -> list[Any]:
-    key = strategy.key
+def _merge_maps_by_key(original: list[Any], patch: list[Any], schema: Schema) -> list[Any]:
+    key = schema.get(_MERGE_KEY)
     if not key:
         raise patch_failed("cannot merge lists without merge key")
     retained, patch_items = _apply_list_directives(original, patch, key)
@@ -92,7 +54,7 @@ def _merge_maps_by_key(
         if position is None:
             merged.append(item)
         else:
-            merged[position] = merge_maps(merged[position], item, strategy.items)
+            merged[position] = _merge_maps(merged[position], item, schema["items"])
     return order_items(merged, patch_items, retained, key)
 
 
@@ -173,21 +135,21 @@ def strategic_merge_patch(document: JsonObject, patch: Any, resource: Resource) 
         raise unsupported_media_type(resource.patch_types)
     if not isinstance(patch, dict):
         raise bad_request("error decoding patch: a strategic merge patch must be an object")
-    return _merge_maps(document, patch, get_patch_meta(resource))
+    return _merge_maps(document, patch, {"properties": {**resource.schema["properties"], "metadata": OBJECT_META}})
 
 
-def _merge_maps(original: JsonObject, patch: JsonObject, fields: PatchMeta) -> JsonObject:
+def _merge_maps(original: JsonObject, patch: JsonObject, schema: Schema) -> JsonObject:
     if _DIRECTIVE in patch:
         return _apply_map_directive(patch)
     result = _apply_retain_keys(original, patch)
     ordered = {name.removeprefix(_SET_ORDER): order for name, order in patch.items() if name.startswith(_SET_ORDER)}
     for name, order in ordered.items():
-        _set_list_in_order(result, name, patch.get(name), order, fields)
+        _set_list_in_order(result, name, patch.get(name), order, _get_child(schema, name))
     for name, value in patch.items():
         if name.startswith(_DELETE_VALUES):
             _delete_values(result, name.removeprefix(_DELETE_VALUES), value)
         elif name != _RETAIN_KEYS and not name.startswith(_SET_ORDER) and name not in ordered:
-            _set_member(result, name, value, fields)
+            _set_member(result, name, value, _get_child(schema, name))
     return result
 
 
@@ -212,22 +174,14 @@ def _apply_retain_keys(original: JsonObject, patch: JsonObject) -> JsonObject:
     return {name: value for name, value in original.items() if name in retained}
 
 
-def _set_member(result: JsonObject, name: str, value: Any, fields: PatchMeta) -> None:
+def _set_member(result: JsonObject, name: str, value: Any, schema: Schema) -> None:
     current = result.get(name)
     if value is None:
         result.pop(name, None)
     elif isinstance(value, dict) and isinstance(current, dict):
-        result[name] = _merge_maps(current, value, fields.child(name))
-    elif isinstance(value, list) and isinstance(current, list) and name in fields.lists:
-        result[name] = merge_items(current, value, fields.lists[name], _merge_maps)
-    else:
-        _replace_member(result, name, value, replaces_list=isinstance(value, list) and isinstance(current, list))
-
-
-def _replace_member(result: JsonObject, name: str, value: Any, *, replaces_list: bool) -> None:
-    """Replace a field. Directives and nulls are stripped unless one list is replacing another."""
-    if replaces_list:
-        result[name] = value
+        result[name] = _merge_maps(current, value, schema)
+    elif isinstance(value, list) and isinstance(current, list):
+        result[name] = merge_items(current, value, schema) if _is_merged_list(schema) else value
     elif isinstance(value, dict) and _DIRECTIVE in value:
         result.pop(name, None)
     else:
@@ -249,7 +203,7 @@ def strip_directives(value: Any) -> Any:
     return value
 
 
-def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: Any, fields: PatchMeta) -> None:
+def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: Any, schema: Schema) -> None:
     if not isinstance(order, list) or not isinstance(patch_items, list | None):
         raise bad_request("invalid patch format of setElementOrder list")
     current = result.get(name)
@@ -257,15 +211,13 @@ def _set_list_in_order(result: JsonObject, name: str, patch_items: Any, order: A
         raise bad_request(f"$setElementOrder requires {name} to be a list")
     if current is None and patch_items is None:
         return
-    strategy = fields.lists.get(name)
-    key = strategy.key if strategy is not None else ""
     if patch_items is None or current is None:
         merged = current if patch_items is None else strip_directives(patch_items)
-    elif strategy is None:
+    elif not _is_merged_list(schema):
         merged = patch_items
     else:
-        merged = merge_items(current, patch_items, strategy, _merge_maps)
-    result[name] = order_items(merged or [], order, current or [], key)
+        merged = merge_items(current, patch_items, schema)
+    result[name] = order_items(merged or [], order, current or [], schema.get(_MERGE_KEY, ""))
 
 
 def _delete_values(result: JsonObject, name: str, values: Any) -> None:

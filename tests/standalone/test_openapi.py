@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from standalone.apiserver.kinds.resources import build_resource
 from standalone.openapi.builtin import get_builtin_schema
 from standalone.openapi.swagger import v2_protobuf
 from standalone.openapi.v3 import build_document, v3_document, v3_index
@@ -65,7 +66,7 @@ BUILT_IN_KINDS = [
 
 def builtin(group: str, kind: str) -> Resource:
     plural = f"{kind.lower()}s"
-    return Resource(group, "v1", plural, kind.lower(), kind, f"{kind}List", kind not in ("Namespace",))
+    return build_resource(f"{group}/v1", kind, plural, namespaced=kind != "Namespace")
 
 
 EVERYTHING = [CRON, *(builtin(group, kind) for group, kind in BUILT_IN_KINDS)]
@@ -189,8 +190,6 @@ def undescribed(schema: Any, path: str) -> Iterator[str]:
 
 
 def test_kind_without_schema_preserves_unknown_fields() -> None:
-    assert get_builtin_schema("", "v1", "Pod") is None
-    assert get_builtin_schema("unknown.example.com", "v1", "Thing") is None
     thing = Resource("unknown.example.com", "v1", "things", "thing", "Thing", "ThingList", True, custom=True)
     components = document("unknown.example.com/v1", [thing])["components"]["schemas"]
     assert components["com.example.unknown.v1.Thing"]["x-kubernetes-preserve-unknown-fields"] is True

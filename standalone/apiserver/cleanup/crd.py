@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurrently
 from standalone.apiserver.context import ApiContext
@@ -14,8 +12,6 @@ from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget
 from standalone.apiserver.write import store_or_delete
 from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Record
-
-JsonObject = dict[str, Any]
 
 TERMINATING = "Terminating"
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable
 from enum import Enum, auto
-from typing import Any
 
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS
@@ -21,10 +20,9 @@ from standalone.apiserver.delete import (
 )
 from standalone.apiserver.request import GARBAGE_COLLECTOR, RequestTarget, WriteOptions
 from standalone.apiserver.write import update_object
+from standalone.resource import JsonObject
 from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Key, Record
-
-JsonObject = dict[str, Any]
 
 _WRITE_OPTIONS = WriteOptions(manager="kube-controller-manager")
 

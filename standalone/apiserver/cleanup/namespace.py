@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Any
 
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurrently
@@ -15,10 +14,9 @@ from standalone.apiserver.kinds.crd import build_condition
 from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.request import NAMESPACE_CONTROLLER, RequestTarget
 from standalone.apiserver.write import store_or_delete
+from standalone.resource import JsonObject
 from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Record
-
-JsonObject = dict[str, Any]
 
 RETRY_DELAY_S = 1.0
 

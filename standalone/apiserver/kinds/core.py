@@ -6,12 +6,12 @@ Services are not assigned a cluster IP because there is no cluster network.
 from __future__ import annotations
 
 import base64
-import binascii
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from standalone.apiserver.kinds.strategy import Strategy, WriteRequest
+from standalone.resource import JsonObject
 from standalone.schema.errors import FieldError, FieldErrorType, duplicate, forbidden, invalid, not_supported, required
 
 NAMESPACE_FINALIZER = "kubernetes"
@@ -71,7 +71,7 @@ def _prepare_secret(request: WriteRequest) -> None:
 
 def _validate_secret(request: WriteRequest) -> list[FieldError]:
     obj, old = request.obj, request.old
-    errors = [*_validate_keys(obj.get("data"), "data"), *_validate_base64(obj.get("data"), "data")]
+    errors = list(_validate_keys(obj.get("data"), "data"))
     required_keys = _REQUIRED_SECRET_KEYS.get(obj.get("type"), ())
     errors += [required(f"data[{key}]") for key in required_keys if key not in (obj.get("data") or {})]
     if old is not None and obj.get("type") != old.get("type"):
@@ -87,11 +87,7 @@ def _prepare_config_map(request: WriteRequest) -> None:
 
 def _validate_config_map(request: WriteRequest) -> list[FieldError]:
     data, binary = request.obj.get("data") or {}, request.obj.get("binaryData") or {}
-    errors = [
-        *_validate_keys(data, "data"),
-        *_validate_keys(binary, "binaryData"),
-        *_validate_base64(binary, "binaryData"),
-    ]
+    errors = [*_validate_keys(data, "data"), *_validate_keys(binary, "binaryData")]
     errors += [duplicate(f"data[{key}]", key) for key in sorted(data.keys() & binary.keys())]
     return [*errors, *_validate_immutable(request, ("data", "binaryData"))]
 
@@ -104,14 +100,6 @@ def _validate_keys(data: Mapping[str, Any] | None, field: str) -> Iterator[Field
             yield invalid(f"{field}[{key}]", key, _KEY_RULE)
     if size > MAX_DATA_BYTES:
         yield FieldError(FieldErrorType.TOO_LONG, field, "", f"may not be more than {MAX_DATA_BYTES} bytes")
-
-
-def _validate_base64(data: Mapping[str, Any] | None, field: str) -> Iterator[FieldError]:
-    for key, value in (data or {}).items():
-        try:
-            base64.b64decode(value or "", validate=True)
-        except (binascii.Error, TypeError, ValueError):
-            yield invalid(f"{field}[{key}]", "<value omitted>", "must be base64")
 
 
 def _validate_immutable(request: WriteRequest, fields: tuple[str, ...]) -> Iterator[FieldError]:
@@ -129,8 +117,6 @@ def _validate_immutable(request: WriteRequest, fields: tuple[str, ...]) -> Itera
 SECRET_STRATEGY = Strategy(prepare=_prepare_secret, validate=_validate_secret)
 CONFIG_MAP_STRATEGY = Strategy(prepare=_prepare_config_map, validate=_validate_config_map)
 
-
-JsonObject = dict[str, Any]
 
 SESSION_AFFINITY_TIMEOUT_S = 10_800
 SERVICE_TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
@@ -200,9 +186,8 @@ def _validate_event(request: WriteRequest) -> list[FieldError]:
     reference_field = "involvedObject" if request.obj["apiVersion"] == "v1" else "regarding"
     object_namespace = (request.obj.get(reference_field) or {}).get("namespace", "")
     namespace = request.obj["metadata"]["namespace"]
-    if object_namespace and object_namespace != namespace:
-        return [invalid(f"{reference_field}.namespace", object_namespace, "does not match event.namespace")]
-    if not object_namespace and namespace not in (DEFAULT_NAMESPACE, "kube-system"):
+    allowed = (object_namespace,) if object_namespace else (DEFAULT_NAMESPACE, "kube-system")
+    if namespace not in allowed:
         return [invalid(f"{reference_field}.namespace", object_namespace, "does not match event.namespace")]
     return []
 

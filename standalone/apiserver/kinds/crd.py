@@ -12,6 +12,7 @@ from standalone.apiserver.kinds.resources import Crd, has_condition
 from standalone.apiserver.kinds.strategy import Strategy, WriteRequest
 from standalone.apiserver.metadata.names import validate_dns1035_label
 from standalone.printing.json_path import JsonPathError, compile_path
+from standalone.resource import JsonObject
 from standalone.schema.errors import (
     UNSUPPORTED,
     FieldError,
@@ -23,8 +24,6 @@ from standalone.schema.errors import (
     required,
 )
 from standalone.schema.structural import StructuralSchema
-
-JsonObject = dict[str, Any]
 
 SCOPES = ("Cluster", "Namespaced")
 CONVERSION_STRATEGIES = ("None",)

@@ -8,17 +8,18 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from standalone.openapi.builtin import get_builtin_schema
-from standalone.resource import STANDARD_VERBS, PrinterColumn, Resource
+from standalone.resource import ANY_CONTENT, STANDARD_VERBS, PrinterColumn, Resource
 from standalone.schema.errors import FieldError, type_invalid
 from standalone.schema.node import SchemaNode
 
-REVIEW_VERBS = ("create",)
+VIRTUAL_VERBS = ("create",)
 _NAMESPACE_VERBS = tuple(verb for verb in STANDARD_VERBS if verb != "deletecollection")
 _EVENT_FIELDS = ("reason", "type", "source", "reportingComponent")
 _REFERENCE_FIELDS = ("kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath")
 
 
-def _build_builtin_resource(api_version: str, kind: str, plural: str, *, namespaced: bool, **options: Any) -> Resource:
+def build_resource(api_version: str, kind: str, plural: str, *, namespaced: bool, **options: Any) -> Resource:
+    """Describe a resource that has no CRD. `schema` defaults to the built-in one for the kind."""
     group, _, version = api_version.rpartition("/")
     return Resource(
         group=group,
@@ -28,12 +29,12 @@ def _build_builtin_resource(api_version: str, kind: str, plural: str, *, namespa
         kind=kind,
         list_kind=f"{kind}List",
         namespaced=namespaced,
-        schema=get_builtin_schema(group, version, kind),
+        schema=options.pop("schema", None) or get_builtin_schema(group, version, kind),
         **options,
     )
 
 
-CUSTOM_RESOURCE_DEFINITION = _build_builtin_resource(
+CUSTOM_RESOURCE_DEFINITION = build_resource(
     "apiextensions.k8s.io/v1",
     "CustomResourceDefinition",
     "customresourcedefinitions",
@@ -42,9 +43,8 @@ CUSTOM_RESOURCE_DEFINITION = _build_builtin_resource(
     categories=("api-extensions",),
     has_status=True,
     has_generation=True,
-    printer_columns=(PrinterColumn("Created At", "date", ".metadata.creationTimestamp"),),
 )
-NAMESPACE = _build_builtin_resource(
+NAMESPACE = build_resource(
     "v1",
     "Namespace",
     "namespaces",
@@ -54,7 +54,7 @@ NAMESPACE = _build_builtin_resource(
     verbs=_NAMESPACE_VERBS,
     selectable_fields=("status.phase",),
 )
-EVENT = _build_builtin_resource(
+EVENT = build_resource(
     "v1",
     "Event",
     "events",
@@ -66,9 +66,9 @@ EVENT = _build_builtin_resource(
 BUILTIN_RESOURCES: tuple[Resource, ...] = (
     NAMESPACE,
     EVENT,
-    _build_builtin_resource("v1", "ConfigMap", "configmaps", namespaced=True, short_names=("cm",)),
-    _build_builtin_resource("v1", "Secret", "secrets", namespaced=True, selectable_fields=("type",)),
-    _build_builtin_resource(
+    build_resource("v1", "ConfigMap", "configmaps", namespaced=True, short_names=("cm",)),
+    build_resource("v1", "Secret", "secrets", namespaced=True, selectable_fields=("type",)),
+    build_resource(
         "v1",
         "Service",
         "services",
@@ -78,8 +78,8 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
         has_status=True,
         selectable_fields=("spec.clusterIP", "spec.type"),
     ),
-    _build_builtin_resource("v1", "ServiceAccount", "serviceaccounts", namespaced=True, short_names=("sa",)),
-    _build_builtin_resource(
+    build_resource("v1", "ServiceAccount", "serviceaccounts", namespaced=True, short_names=("sa",)),
+    build_resource(
         "events.k8s.io/v1",
         "Event",
         "events",
@@ -93,11 +93,9 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
             "reportingController",
         ),
     ),
-    _build_builtin_resource("coordination.k8s.io/v1", "Lease", "leases", namespaced=True),
-    _build_builtin_resource(
-        "discovery.k8s.io/v1", "EndpointSlice", "endpointslices", namespaced=True, has_generation=True
-    ),
-    _build_builtin_resource(
+    build_resource("coordination.k8s.io/v1", "Lease", "leases", namespaced=True),
+    build_resource("discovery.k8s.io/v1", "EndpointSlice", "endpointslices", namespaced=True, has_generation=True),
+    build_resource(
         "networking.k8s.io/v1",
         "Ingress",
         "ingresses",
@@ -107,7 +105,7 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
         has_generation=True,
     ),
     CUSTOM_RESOURCE_DEFINITION,
-    _build_builtin_resource(
+    build_resource(
         "apiregistration.k8s.io/v1",
         "APIService",
         "apiservices",
@@ -115,7 +113,7 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
         categories=("api-extensions",),
         has_status=True,
     ),
-    _build_builtin_resource(
+    build_resource(
         "admissionregistration.k8s.io/v1",
         "ValidatingWebhookConfiguration",
         "validatingwebhookconfigurations",
@@ -123,22 +121,22 @@ BUILTIN_RESOURCES: tuple[Resource, ...] = (
         categories=("api-extensions",),
         has_generation=True,
     ),
-    _build_builtin_resource(
+    build_resource(
         "authorization.k8s.io/v1",
         "SelfSubjectAccessReview",
         "selfsubjectaccessreviews",
         namespaced=False,
-        verbs=REVIEW_VERBS,
+        verbs=VIRTUAL_VERBS,
     ),
-    _build_builtin_resource(
+    build_resource(
         "authorization.k8s.io/v1",
         "SelfSubjectRulesReview",
         "selfsubjectrulesreviews",
         namespaced=False,
-        verbs=REVIEW_VERBS,
+        verbs=VIRTUAL_VERBS,
     ),
-    _build_builtin_resource(
-        "authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False, verbs=REVIEW_VERBS
+    build_resource(
+        "authentication.k8s.io/v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False, verbs=VIRTUAL_VERBS
     ),
 )
 
@@ -210,10 +208,9 @@ def _build_custom_resource(crd: Crd, version: Mapping[str, Any]) -> Resource:
         short_names=tuple(names.get("shortNames", ())),
         categories=tuple(names.get("categories", ())),
         has_status="status" in version.get("subresources", {}),
-        schema=version.get("schema", {}).get("openAPIV3Schema"),
+        schema=version.get("schema", {}).get("openAPIV3Schema", ANY_CONTENT),
         printer_columns=_parse_printer_columns(version),
         custom=True,
-        annotations=crd["metadata"].get("annotations", {}),
         has_generation=True,
         selectable_fields=tuple(item["jsonPath"].lstrip(".") for item in version.get("selectableFields", ())),
     )

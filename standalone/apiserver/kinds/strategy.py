@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 from standalone.registry import Registry
+from standalone.resource import JsonObject
 from standalone.schema.errors import FieldError
-
-JsonObject = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)

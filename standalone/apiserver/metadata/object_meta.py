@@ -4,126 +4,21 @@ from __future__ import annotations
 
 import random
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime
 from typing import Any
 
 from standalone.apiserver.request import RequestTarget
+from standalone.openapi.builtin import OBJECT_META
+from standalone.resource import JsonObject, Resource
 from standalone.schema.equality import json_equal
-from standalone.schema.errors import FieldError, FieldErrorType
-from standalone.status import bad_request, invalid_object
+from standalone.schema.errors import invalid
+from standalone.schema.node import SchemaNode, json_type
+from standalone.schema.structural import parse_node
+from standalone.status import bad_request, invalid_object, undecodable
 
-JsonObject = dict[str, Any]
-
-
-class MetadataTypeError(ValueError):
-    """A metadata field has the wrong JSON type."""
-
-
-def prune_metadata(metadata: JsonObject) -> list[str]:
-    """Drop unknown fields in place and return their paths. Raises MetadataTypeError."""
-    unknown = [name for name in metadata if name not in _FIELDS]
-    for name in unknown:
-        del metadata[name]
-    for name, value in metadata.items():
-        if value is not None:
-            _FIELDS[name](value, f"ObjectMeta.metadata.{name}")
-    return [f"metadata.{name}" for name in sorted(unknown)]
-
-
-def _check_string(value: Any, field: str) -> None:
-    _expect(isinstance(value, str), value, field, "string")
-
-
-def _check_integer(value: Any, field: str) -> None:
-    _expect(isinstance(value, int) and not isinstance(value, bool), value, field, "int64")
-
-
-def _check_boolean(value: Any, field: str) -> None:
-    _expect(isinstance(value, bool), value, field, "bool")
-
-
-def _check_string_map(value: Any, field: str) -> None:
-    _expect(isinstance(value, dict), value, field, "map[string]string")
-    for item in value.values():
-        if item is not None:
-            _check_string(item, field)
-
-
-def replace_null_strings(texts: JsonObject) -> JsonObject:
-    """Replace null label or annotation values with empty strings, as Go's decoder does."""
-    return {name: text or "" for name, text in texts.items()} if None in texts.values() else texts
-
-
-def _check_string_list(value: Any, field: str) -> None:
-    _expect(isinstance(value, list), value, field, "[]string")
-    for item in value:
-        _check_string(item, field)
-
-
-def _check_owner_references(value: Any, field: str) -> None:
-    _expect(isinstance(value, list), value, field, "[]v1.OwnerReference")
-    for item in value:
-        _expect(isinstance(item, dict), item, field, "v1.OwnerReference")
-        for name, member in item.items():
-            check = _OWNER_FIELDS.get(name)
-            if check is not None and member is not None:
-                check(member, f"OwnerReference.metadata.ownerReferences.{name}")
-
-
-def _check_managed_fields(value: Any, field: str) -> None:
-    _expect(isinstance(value, list), value, field, "[]v1.ManagedFieldsEntry")
-    for item in value:
-        _expect(isinstance(item, dict), item, field, "v1.ManagedFieldsEntry")
-
-
-def _expect(is_valid: bool, value: Any, field: str, expected: str) -> None:
-    if not is_valid:
-        raise MetadataTypeError(
-            f"json: cannot unmarshal {_json_type(value)} into Go struct field {field} of type {expected}"
-        )
-
-
-def _json_type(value: Any) -> str:
-    names: Iterator[str] = (name for kinds, name in _JSON_TYPES if isinstance(value, kinds))
-    return next(names, "null")
-
-
-_JSON_TYPES: tuple[tuple[type | tuple[type, ...], str], ...] = (
-    (bool, "bool"),
-    (str, "string"),
-    ((int, float), "number"),
-    (list, "array"),
-    (dict, "object"),
-)
-_OWNER_FIELDS: dict[str, Callable[[Any, str], None]] = {
-    "apiVersion": _check_string,
-    "kind": _check_string,
-    "name": _check_string,
-    "uid": _check_string,
-    "controller": _check_boolean,
-    "blockOwnerDeletion": _check_boolean,
-}
-_FIELDS: dict[str, Callable[[Any, str], None]] = {
-    "name": _check_string,
-    "generateName": _check_string,
-    "namespace": _check_string,
-    "selfLink": _check_string,
-    "uid": _check_string,
-    "resourceVersion": _check_string,
-    "generation": _check_integer,
-    "creationTimestamp": _check_string,
-    "deletionTimestamp": _check_string,
-    "deletionGracePeriodSeconds": _check_integer,
-    "labels": _check_string_map,
-    "annotations": _check_string_map,
-    "ownerReferences": _check_owner_references,
-    "finalizers": _check_string_list,
-    "managedFields": _check_managed_fields,
-}
-
-
+_SCHEMA = parse_node(OBJECT_META)
 _GENERATED_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"  # Omits vowels and easily confused digits.
 _MAX_GENERATED_PREFIX = 58
 _EMPTY: tuple[Any, ...] = (None, "", {}, [])
@@ -135,22 +30,33 @@ def normalize_metadata(target: RequestTarget, obj: JsonObject) -> list[str]:
     Returns the paths of the unknown fields. Raises ApiError 400.
     """
     metadata = obj.get("metadata") or {}
-    try:
-        if not isinstance(metadata, dict):
-            raise MetadataTypeError("metadata is not an object")
-        metadata = dict(metadata)
-        unknown = prune_metadata(metadata)
-    except MetadataTypeError as error:
-        kind = target.resource.kind
-        raise bad_request(
-            f'{kind} in version "{target.resource.version}" cannot be handled as a {kind}: {error}'
-        ) from error
+    _check_types(target.resource, _SCHEMA, metadata, "ObjectMeta.metadata")
     obj["metadata"] = {
-        name: replace_null_strings(value) if name in ("labels", "annotations") else value
+        name: _replace_null_strings(value) if name in ("labels", "annotations") else value
         for name, value in metadata.items()
-        if value not in _EMPTY or name == "managedFields"
+        if name in _SCHEMA.properties and (value not in _EMPTY or name == "managedFields")
     }
-    return unknown
+    return [f"metadata.{name}" for name in sorted(metadata.keys() - _SCHEMA.properties.keys())]
+
+
+def _check_types(resource: Resource, node: SchemaNode, value: Any, field: str) -> None:
+    found = "null" if value is None else json_type(value)
+    if found not in node.types:
+        found = {"integer": "number", "boolean": "bool"}.get(found, found)
+        detail = f"json: cannot unmarshal {found} into Go struct field {field} of type {node.types[0]}"
+        raise undecodable(resource, detail)
+    if node.items is not None:
+        for item in value:
+            _check_types(resource, node.items, item, field)
+    elif found == "object":
+        for name, member in value.items():
+            if member is not None and (child := node.properties.get(name, node.additional)):
+                _check_types(resource, child, member, f"{field}.{name}")
+
+
+def _replace_null_strings(texts: JsonObject) -> JsonObject:
+    """Replace null label or annotation values with empty strings, as Go's decoder does."""
+    return {name: text or "" for name, text in texts.items()} if None in texts.values() else texts
 
 
 def check_identity(target: RequestTarget, obj: JsonObject) -> JsonObject:
@@ -170,11 +76,7 @@ def check_identity(target: RequestTarget, obj: JsonObject) -> JsonObject:
         )
     if kind != resource.kind and resource.custom:
         name = obj["metadata"].get("name", "")
-        raise invalid_object(
-            replace(resource, kind=kind),
-            name,
-            [FieldError(FieldErrorType.INVALID, "kind", kind, f"must be {resource.kind}")],
-        )
+        raise invalid_object(replace(resource, kind=kind), name, [invalid("kind", kind, f"must be {resource.kind}")])
     if kind != resource.kind:
         raise bad_request(f"the kind in the data ({kind}) does not match the expected kind ({resource.kind})")
     metadata: JsonObject = obj["metadata"]

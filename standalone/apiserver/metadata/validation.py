@@ -13,8 +13,7 @@ from standalone.apiserver.metadata.names import (
     validate_label_value,
     validate_qualified_name,
 )
-from standalone.apiserver.request import RequestTarget
-from standalone.resource import Resource
+from standalone.resource import JsonObject, Resource
 from standalone.schema.errors import FieldError, forbidden, invalid, required, too_long
 from standalone.schema.go_format import quote
 
@@ -25,16 +24,19 @@ _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestam
 _NAME_VALIDATORS = {("", "namespaces"): validate_dns1123_label, ("", "services"): validate_dns1035_label}
 
 
-def validate_object_meta(target: RequestTarget, metadata: Metadata) -> list[FieldError]:
-    """Validate the metadata of a new object."""
+def validate_object_meta(group: str, plural: str, obj: JsonObject, live: JsonObject | None) -> list[FieldError]:
+    """Validate an object's metadata. `live` is None on create."""
+    metadata = obj["metadata"]
+    if live is not None:
+        return _validate_update(group, metadata, live["metadata"])
     name = metadata.get("name", "")
     if not name:
-        return [required("metadata.name", "name or generateName is required"), *_validate_content(target, metadata)]
-    messages = _NAME_VALIDATORS.get(target.resource.storage_key, validate_dns1123_subdomain)(name)
-    return [*(invalid("metadata.name", name, message) for message in messages), *_validate_content(target, metadata)]
+        return [required("metadata.name", "name or generateName is required"), *_validate_content(group, metadata)]
+    messages = _NAME_VALIDATORS.get((group, plural), validate_dns1123_subdomain)(name)
+    return [*(invalid("metadata.name", name, message) for message in messages), *_validate_content(group, metadata)]
 
 
-def validate_object_meta_update(target: RequestTarget, metadata: Metadata, stored: Metadata) -> list[FieldError]:
+def _validate_update(group: str, metadata: Metadata, stored: Metadata) -> list[FieldError]:
     """Validate the metadata fields that an update changes."""
     errors = [
         invalid(f"metadata.{name}", metadata.get(name), "field is immutable")
@@ -48,14 +50,14 @@ def validate_object_meta_update(target: RequestTarget, metadata: Metadata, store
             detail = "no new finalizers can be added if the object is being deleted, found new finalizers "
             errors.append(forbidden("metadata.finalizers", f"{detail}[]string{{{joined}}}"))
     changed = {name: value for name, value in metadata.items() if value != stored.get(name)}
-    return [*errors, *_validate_content(target, changed)]
+    return [*errors, *_validate_content(group, changed)]
 
 
-def _validate_content(target: RequestTarget, metadata: Metadata) -> Iterator[FieldError]:
+def _validate_content(group: str, metadata: Metadata) -> Iterator[FieldError]:
     yield from _validate_labels(metadata.get("labels", {}))
     yield from _validate_annotations(metadata.get("annotations", {}))
     yield from _validate_owners(metadata.get("ownerReferences", ()))
-    yield from _validate_finalizers(metadata.get("finalizers", ()), core=not target.resource.group)
+    yield from _validate_finalizers(metadata.get("finalizers", ()), core=not group)
 
 
 def _validate_labels(labels: Mapping[str, str]) -> Iterator[FieldError]:
@@ -97,9 +99,6 @@ def _validate_finalizers(finalizers: list[str], *, core: bool) -> Iterator[Field
             yield invalid(f"metadata.finalizers[{index}]", name, detail)
     if {"orphan", "foregroundDeletion"} <= set(finalizers):
         yield invalid("metadata.finalizers", finalizers, "finalizer orphan and foregroundDeletion cannot be both set")
-
-
-JsonObject = dict[str, Any]
 
 
 def collect_metadata_warnings(resource: Resource, metadata: JsonObject, stored: JsonObject) -> list[str]:

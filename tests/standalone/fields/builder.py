@@ -70,7 +70,7 @@ def apply(
     force: bool = False,
     subresource: str = "",
     now: str = "2026-01-01T00:00:00Z",
-    schema: StructuralSchema | None = SCHEMA,
+    schema: StructuralSchema = SCHEMA,
 ) -> dict[str, Any]:
     """Run server-side apply and assert that the inputs were not modified."""
     before = copy.deepcopy((live, applied))
@@ -96,7 +96,7 @@ def update(
     *,
     subresource: str = "",
     now: str = "2026-01-01T00:00:00Z",
-    schema: StructuralSchema | None = SCHEMA,
+    schema: StructuralSchema = SCHEMA,
     **options: Any,
 ) -> dict[str, Any]:
     """Simulate a PUT and assert that field tracking changed only managedFields."""

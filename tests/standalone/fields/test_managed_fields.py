@@ -9,6 +9,8 @@ from hypothesis import given
 
 from standalone.fields.fieldset import contains, union
 from standalone.fields.managed_fields import MAX_UPDATE_MANAGERS
+from standalone.openapi.builtin import get_builtin_schema
+from standalone.schema.structural import StructuralSchema, parse_node
 from tests.standalone.fields.builder import OBJECTS, apply, obj, owners, update, with_status
 
 
@@ -118,6 +120,10 @@ def test_oldest_update_managers_are_merged_above_limit() -> None:
     assert {"f:l0", "f:l1"} <= set(merged["fieldsV1"]["f:spec"]["f:labels"])
 
 
+def core_schema(kind: str) -> StructuralSchema:
+    return StructuralSchema(parse_node(get_builtin_schema("", "v1", kind)))
+
+
 def test_service_ports_are_tracked_by_port_and_protocol() -> None:
     service = {
         "apiVersion": "v1",
@@ -129,7 +135,7 @@ def test_service_ports_are_tracked_by_port_and_protocol() -> None:
             "externalIPs": ["::1"],
         },
     }
-    live = update(None, service, schema=None)
+    live = update(None, service, schema=core_schema("Service"))
     assert owners(live)[("alice", "Update")]["f:spec"] == {
         ".": {},
         "f:ports": {
@@ -144,8 +150,8 @@ def test_service_ports_are_tracked_by_port_and_protocol() -> None:
 
 def test_config_map_data_is_owned_per_key() -> None:
     first = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}, "data": {"a": "1"}}
-    live = apply(None, first, schema=None)
-    live = apply(live, {**first, "data": {"b": "2"}}, "bob", schema=None)
+    live = apply(None, first, schema=core_schema("ConfigMap"))
+    live = apply(live, {**first, "data": {"b": "2"}}, "bob", schema=core_schema("ConfigMap"))
     assert live["data"] == {"a": "1", "b": "2"}
     assert owners(live)[("bob", "Apply")] == {"f:data": {"f:b": {}}}
 

@@ -8,21 +8,15 @@ from typing import Any
 
 import pytest
 
+from standalone.apiserver.kinds.resources import BUILTIN_RESOURCES
 from standalone.patch import json_patch, strategic_merge_patch
 from standalone.resource import Resource
 from standalone.status import ApiError
 from tests.standalone.vectors import load_vectors
 
-SERVICE = Resource("", "v1", "services", "service", "Service", "ServiceList", True)
-WEBHOOKS = Resource(
-    "admissionregistration.k8s.io",
-    "v1",
-    "validatingwebhookconfigurations",
-    "validatingwebhookconfiguration",
-    "ValidatingWebhookConfiguration",
-    "ValidatingWebhookConfigurationList",
-    False,
-)
+BUILTIN = {resource.kind: resource for resource in BUILTIN_RESOURCES}
+SERVICE = BUILTIN["Service"]
+WEBHOOKS = BUILTIN["ValidatingWebhookConfiguration"]
 ZONE = Resource("example.org", "v1", "zones", "zone", "Zone", "ZoneList", True, custom=True)
 
 
