@@ -1,4 +1,4 @@
-"""Client-side rate limiting and retry backoff."""
+"""Client-side rate limiting, bounded concurrency and retry backoff."""
 
 from __future__ import annotations
 
@@ -7,12 +7,15 @@ import math
 import random
 import time
 from collections import deque
-from collections.abc import Callable, Hashable
+from collections.abc import Awaitable, Callable, Hashable, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeVar
 from weakref import WeakValueDictionary
 
 PRUNE_THRESHOLD: Final = 1024
+
+T = TypeVar("T")
+R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,3 +162,21 @@ class KeyedRateLimiter:
     async def acquire(self, key: Hashable) -> None:
         """Wait until a request may be sent for `key`."""
         await self.for_key(key).acquire()
+
+
+async def map_concurrently(work: Callable[[T], Awaitable[R]], items: Sequence[T], limit: int) -> list[R]:
+    """Process items with up to `limit` workers and return the results in order.
+
+    An error stops its worker, and is raised after the other workers have finished.
+    """
+    remaining = enumerate(items)
+    results: dict[int, R] = {}
+
+    async def worker() -> None:
+        for index, item in remaining:  # Workers share the iterator, so each item is processed once.
+            results[index] = await work(item)
+
+    for error in await asyncio.gather(*(worker() for _ in items[:limit]), return_exceptions=True):
+        if error is not None:
+            raise error
+    return [results[index] for index in range(len(items))]

@@ -33,7 +33,7 @@ from standalone.apiserver.request import (
     parse_write_options,
 )
 from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, TimeSlice
-from standalone.apiserver.virtual import VirtualResources, create_review, is_review
+from standalone.apiserver.virtual import VirtualResources
 from standalone.resource import PatchType, Resource
 from standalone.status import ApiError, method_not_allowed
 from standalone.store.record import Event
@@ -85,12 +85,6 @@ class RequestContext:
     target: RequestTarget
     response_format: ResponseFormat
 
-    @classmethod
-    def from_request(cls, request: web.BaseRequest, target: RequestTarget) -> RequestContext:
-        """Negotiate the response format. Raises ApiError 400 or 406."""
-        response_format = negotiate(request.headers.get("Accept", ""), parse_include_object(request.query))
-        return cls(request, target, response_format)
-
 
 _OPTION_KINDS = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions"}
 
@@ -100,9 +94,9 @@ VerbHandler = Callable[[RequestContext], Awaitable[web.StreamResponse]]
 class ResourceHandlers:
     """The verb handlers and open watches of an API server."""
 
-    def __init__(self, api: ApiContext, virtual_resources: VirtualResources | None = None) -> None:
+    def __init__(self, api: ApiContext, virtual_resources: VirtualResources) -> None:
         self._api = api
-        self._virtual_resources = virtual_resources or VirtualResources()
+        self._virtual_resources = virtual_resources
         self._watches: set[watch.Watch] = set()
         self._object_handlers: dict[str, tuple[str, VerbHandler]] = {
             "GET": ("get", self._get),
@@ -139,7 +133,8 @@ class ResourceHandlers:
         allowed = target.resource.subresources.get(target.subresource, target.resource.verbs)
         if verb is None or name not in allowed or (across_namespaces and name != "list"):
             raise method_not_allowed()
-        return await verb(RequestContext.from_request(request, target))
+        response_format = negotiate(request.headers.get("Accept", ""), parse_include_object(request.query))
+        return await verb(RequestContext(request, target, response_format))
 
     async def _get(self, context: RequestContext) -> web.StreamResponse:
         target, options = context.target, parse_list_options(context.request.query)
@@ -183,10 +178,8 @@ class ResourceHandlers:
 
     async def _create(self, context: RequestContext) -> web.StreamResponse:
         obj, options = await self._read_object(context), await self._read_write_options(context)
-        if is_review(context.target):
-            result = create_review(self._api, context.target, obj, options)
-        elif self._virtual_resources.has(context.target.resource):
-            result = self._virtual_resources.create(self._api, context.target, obj, options)
+        if virtual := self._virtual_resources.get((context.target.resource.api_version, context.target.resource.kind)):
+            result = virtual.create(self._api, context.target, obj, options)
         else:
             result = await write.create_object(self._api, context.target, obj, options, ADMIN)
         return build_write_response(context.target.resource, result, context.response_format)

@@ -164,10 +164,7 @@ class Router:
     """The top-level HTTP handler. `authenticate` runs before the body is read and raises ApiError to reject."""
 
     def __init__(
-        self,
-        api: ApiContext,
-        authenticate: Callable[[web.BaseRequest], None],
-        virtual_resources: VirtualResources | None = None,
+        self, api: ApiContext, authenticate: Callable[[web.BaseRequest], None], virtual_resources: VirtualResources
     ) -> None:
         self._registry = api.registry
         self._documents = DiscoveryCache(api.registry)

@@ -7,14 +7,12 @@ import errno
 import ssl
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from aiohttp import StreamReader, web
-from aiohttp.abc import AbstractStreamWriter
-from aiohttp.http_parser import RawRequestMessage
-from aiohttp.web_protocol import RequestHandler
+from aiohttp import web
 
 from kube.http_server import HttpLimits, HttpListener
 from kube.tls import client_context
@@ -25,14 +23,13 @@ from standalone.apiserver.cleanup.event_ttl import EventTtlController
 from standalone.apiserver.cleanup.garbage_collector import GarbageCollector
 from standalone.apiserver.cleanup.namespace import NamespaceController
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE
+from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE, VIRTUAL_VERBS, build_resource
 from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
 from standalone.apiserver.router import MAX_BODY_BYTES, Router
 from standalone.apiserver.security import SecurityConfig, load_security_config
-from standalone.apiserver.virtual import VIRTUAL_VERBS, VirtualHandler, VirtualResources
+from standalone.apiserver.virtual import REVIEWS, VirtualHandler, VirtualResource
 from standalone.apiserver.write import create_object
 from standalone.registry import Registry
-from standalone.resource import Resource
 from standalone.store.history import DEFAULT_LIMITS, StoreLimits
 from standalone.store.store import Store
 
@@ -66,7 +63,7 @@ class ApiServer:
         self._port = port
         self._limits = limits
         self._admission = AdmissionChain()
-        self._virtual_resources = VirtualResources()
+        self._virtual_resources = dict(REVIEWS)
         self._registry: Registry | None = None
         self._security: SecurityConfig | None = None
         self._store: Store | None = None
@@ -161,19 +158,12 @@ class ApiServer:
         """
         if self._registry is None:
             raise RuntimeError("the API server has not started")
-        resource = Resource(
-            group=group,
-            version=version,
-            plural=plural,
-            singular=kind.lower(),
-            kind=kind,
-            list_kind=f"{kind}List",
-            namespaced=False,
-            schema=schema,
-            verbs=VIRTUAL_VERBS,
+        resource = build_resource(
+            f"{group}/{version}", kind, plural, namespaced=False, schema=schema, verbs=VIRTUAL_VERBS
         )
-        self._virtual_resources.register(resource, handler)
         self._registry.add(resource)
+        validate = self._registry.schema(resource).validate
+        self._virtual_resources[resource.api_version, kind] = VirtualResource(handler, validate)
 
     def _tls_context(self) -> ssl.SSLContext | None:
         return self.security.tls
@@ -182,13 +172,15 @@ class ApiServer:
         self.security.authenticate(request)
 
     def _start_controllers(self, api: ApiContext) -> None:
-        for controller in (GarbageCollector(api), NamespaceController(api), CrdFinalizer(api), EventTtlController(api)):
+        for controller in (GarbageCollector(api), NamespaceController(api), CrdFinalizer(api)):
             api.store.add_listener(controller.on_event)
             controller.start()
             self._controller_tasks.append(asyncio.create_task(controller.run()))
+        self._controller_tasks.append(asyncio.create_task(EventTtlController(api).run()))
 
     async def _listen(self, router: Router) -> None:
-        self._listener = HttpListener(router.handle, HTTP_LIMITS, self._tls_context(), request_factory=_create_request)
+        create_request = partial(web.BaseRequest, loop=asyncio.get_running_loop(), client_max_size=MAX_BODY_BYTES)
+        self._listener = HttpListener(router.handle, HTTP_LIMITS, self._tls_context(), request_factory=create_request)
         try:
             await self._listener.listen(self._host, self._port)
         except OSError as error:
@@ -208,15 +200,3 @@ class ApiServer:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         await self.stop()
-
-
-def _create_request(
-    message: RawRequestMessage,
-    payload: StreamReader,
-    protocol: RequestHandler,
-    writer: AbstractStreamWriter,
-    task: asyncio.Task[None],
-) -> web.BaseRequest:
-    """Create a request whose body is limited to MAX_BODY_BYTES."""
-    loop = asyncio.get_running_loop()
-    return web.BaseRequest(message, payload, protocol, writer, task, loop, client_max_size=MAX_BODY_BYTES)

@@ -6,61 +6,42 @@ These replace aggregated APIs and implement the SelfSubject reviews. The only us
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
 from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.metadata.object_meta import check_identity
 from standalone.apiserver.pipeline import normalize_object
-from standalone.apiserver.request import RequestTarget, WriteOptions
-from standalone.resource import JsonObject, Resource
+from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
+from standalone.resource import JsonObject
 from standalone.schema.errors import FieldError, FieldErrorType, invalid
-from standalone.status import invalid_object, method_not_allowed
+from standalone.status import invalid_object
 
 VirtualHandler = Callable[[Mapping[str, Any]], JsonObject]
-GroupVersionResource = tuple[str, str, str]
-
-VIRTUAL_VERBS = ("create",)
 
 
 @dataclass(frozen=True, slots=True)
-class VirtualResources:
-    """Handlers by resource. Each returns the object with a status, or raises ValueError if it is invalid."""
+class VirtualResource:
+    """The behaviour of one resource. `respond` returns the object with a status, or raises ValueError if it is invalid."""
 
-    handlers: dict[GroupVersionResource, VirtualHandler] = field(default_factory=dict)
-
-    def register(self, resource: Resource, handler: VirtualHandler) -> None:
-        self.handlers[_get_gvr(resource)] = handler
-
-    def has(self, resource: Resource) -> bool:
-        return _get_gvr(resource) in self.handlers
+    respond: VirtualHandler
+    validate: Callable[[JsonObject], list[FieldError]]
 
     def create(self, api: ApiContext, target: RequestTarget, obj: JsonObject, options: WriteOptions) -> WriteResult:
-        """Validate the object and return its handler's response. Raises ApiError 400 or 422."""
-        resource = target.resource
+        """Validate the object and return the response. Raises ApiError 400 or 422."""
         warnings = normalize_object(api, target, obj, None, options)
         check_identity(target, obj)
-        schema = api.registry.schema(resource)
-        errors = schema.validate(obj) if schema is not None else []
-        if errors:
-            raise invalid_object(resource, "", errors)
+        if errors := self.validate(obj):
+            raise invalid_object(target.resource, "", errors)
         try:
-            response = self.handlers[_get_gvr(resource)](obj)
+            return WriteResult(201, self.respond(obj), None, tuple(warnings))
         except ValueError as error:
-            raise invalid_object(
-                resource, "", [FieldError(FieldErrorType.INVALID, "spec", None, str(error))]
-            ) from error
-        except KeyError:  # No handler is registered.
-            raise method_not_allowed() from None
-        return WriteResult(201, response, None, tuple(warnings))
+            raise invalid_object(target.resource, "", [invalid("spec", None, str(error))]) from error
 
 
-def _get_gvr(resource: Resource) -> GroupVersionResource:
-    return resource.group, resource.version, resource.plural
+VirtualResources = Mapping[tuple[str, str], VirtualResource]
+"""Virtual resources by apiVersion and kind."""
 
-
-USER_NAME = "system:admin"
-GROUPS = ("system:masters", "system:authenticated")
 _REASON = "the embedded API server has a single user with full access"
 
 
@@ -100,7 +81,7 @@ def validate_rules_review(review: Mapping[str, Any]) -> list[FieldError]:
 
 def self_subject_review(review: Mapping[str, Any]) -> dict[str, Any]:
     """Return the SelfSubjectReview with the caller's user information."""
-    return {**review, "status": {"userInfo": {"username": USER_NAME, "groups": list(GROUPS)}}}
+    return {**review, "status": {"userInfo": ADMIN.info}}
 
 
 def _validate_metadata(review: Mapping[str, Any]) -> list[FieldError]:
@@ -109,24 +90,9 @@ def _validate_metadata(review: Mapping[str, Any]) -> list[FieldError]:
     return [invalid("metadata", metadata, "must be empty")] if metadata else []
 
 
-_ReviewValidator = Callable[[Mapping[str, Any]], list[FieldError]]
-
-_REVIEWS: Mapping[str, tuple[VirtualHandler, _ReviewValidator]] = {
-    "selfsubjectaccessreviews": (self_subject_access_review, validate_access_review),
-    "selfsubjectrulesreviews": (self_subject_rules_review, validate_rules_review),
-    "selfsubjectreviews": (self_subject_review, lambda review: []),
+_AUTHORIZATION = "authorization.k8s.io/v1"
+REVIEWS: VirtualResources = {
+    (_AUTHORIZATION, "SelfSubjectAccessReview"): VirtualResource(self_subject_access_review, validate_access_review),
+    (_AUTHORIZATION, "SelfSubjectRulesReview"): VirtualResource(self_subject_rules_review, validate_rules_review),
+    ("authentication.k8s.io/v1", "SelfSubjectReview"): VirtualResource(self_subject_review, lambda _: []),
 }
-
-
-def is_review(target: RequestTarget) -> bool:
-    return target.resource.plural in _REVIEWS and not target.resource.custom
-
-
-def create_review(api: ApiContext, target: RequestTarget, review: JsonObject, options: WriteOptions) -> WriteResult:
-    """Validate a review and return it with its status. Raises ApiError 400 or 422."""
-    warnings = normalize_object(api, target, review, None, options)
-    check_identity(target, review)
-    respond, validate = _REVIEWS[target.resource.plural]
-    if errors := validate(review):
-        raise invalid_object(target.resource, "", errors)
-    return WriteResult(201, respond(review), None, tuple(warnings))

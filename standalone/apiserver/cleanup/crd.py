@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from kube.ratelimit import map_concurrently
 from kube.workqueue import WorkerPool
-from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurrently
+from standalone.apiserver.cleanup.workers import (
+    MAX_CONCURRENT_DELETES,
+    RETRYABLE_ERRORS,
+    delete_record,
+)
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
+from standalone.apiserver.delete import PropagationPolicy
 from standalone.apiserver.kinds.crd import CRD_FINALIZER
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, has_condition
 from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget
 from standalone.apiserver.write import store_or_delete
-from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Record
 
 TERMINATING = "Terminating"
@@ -61,7 +67,8 @@ class CrdFinalizer:
         await store.flush()  # Commit in-flight creates so that the list below includes them.
         if instances := store.records(group, plural):
             await self._set_terminating_condition(target)
-        await run_concurrently(instances, self._delete)
+        delete_one = partial(delete_record, self._api, propagation=PropagationPolicy.BACKGROUND, user=CRD_CONTROLLER)
+        await map_concurrently(delete_one, instances, MAX_CONCURRENT_DELETES)
         if store.size(group, plural):
             return
         async with store.locked(target.key) as record:
@@ -81,15 +88,3 @@ class CrdFinalizer:
             condition |= {"reason": "InstanceDeletionInProgress", "message": message}
             obj["status"]["conditions"] = [*obj["status"].get("conditions", ()), condition]
             await self._api.store.put(target.key, obj)
-
-    async def _delete(self, instance: Record) -> None:
-        key = instance.key
-        resource = self._api.registry.lookup_stored(key.group, key.plural)
-        if instance.terminating or resource is None:
-            return
-        options = DeleteOptions(propagation=PropagationPolicy.BACKGROUND, uid=instance.uid)
-        try:
-            await delete(self._api, RequestTarget(resource, key.namespace, key.name), options, CRD_CONTROLLER)
-        except ApiError as error:
-            if error.code not in (404, 409):
-                raise

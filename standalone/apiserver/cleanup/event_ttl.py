@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 import structlog
 
+from kube.timestamp import parse_time
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.kinds.resources import EVENT
 from standalone.apiserver.scheduling import TimeSlice
 from standalone.store.errors import StoreError
-from standalone.store.record import Event
 
 log = structlog.get_logger()
 
@@ -27,12 +27,6 @@ class EventTtlController:
     def __init__(self, api: ApiContext) -> None:
         self._api = api
 
-    def start(self) -> None:
-        """Do nothing; the first sweep covers existing Events."""
-
-    def on_event(self, event: Event) -> None:
-        """Ignore store events; expiry is driven by a timer."""
-
     async def run(self) -> None:
         while True:
             try:
@@ -43,7 +37,7 @@ class EventTtlController:
 
     async def sweep(self) -> None:
         """Delete Events that were last seen more than EVENT_TTL ago."""
-        cutoff = datetime.fromisoformat(self._api.now().replace("Z", "+00:00")) - EVENT_TTL
+        cutoff = datetime.fromisoformat(self._api.now()) - EVENT_TTL
         store, time_slice = self._api.store, TimeSlice()
         for record in store.records(*EVENT.storage_key):
             await time_slice.yield_if_expired()
@@ -62,11 +56,4 @@ def last_seen(event: Mapping[str, Any]) -> datetime:
         event.get("eventTime"),
         (event.get("series") or {}).get("lastObservedTime"),
     )
-    return max(_parse_time(time) for time in times if time)
-
-
-def _parse_time(time: str) -> datetime:
-    try:
-        return datetime.fromisoformat(time.replace("Z", "+00:00")).astimezone(UTC)
-    except ValueError:
-        return datetime.min.replace(tzinfo=UTC)
+    return max(filter(None, map(parse_time, times)))

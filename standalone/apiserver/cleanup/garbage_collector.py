@@ -5,23 +5,26 @@ An object is never collected while the kind of one of its owners cannot be resol
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
+from collections.abc import Callable
 from enum import Enum, auto
+from typing import Any
 
 from kube.workqueue import WorkerPool
-from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS
+from standalone.apiserver.cleanup.workers import (
+    RETRYABLE_ERRORS,
+    delete_record,
+    ignore_not_found_or_conflict,
+    resolve_target,
+)
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.delete import (
     FOREGROUND_FINALIZER,
     ORPHAN_FINALIZER,
-    DeleteOptions,
     PropagationPolicy,
-    delete,
 )
-from standalone.apiserver.request import GARBAGE_COLLECTOR, RequestTarget, WriteOptions
+from standalone.apiserver.request import GARBAGE_COLLECTOR, WriteOptions
 from standalone.apiserver.write import update_object
 from standalone.resource import JsonObject
-from standalone.status import ApiError
 from standalone.store.record import Event, EventType, Key, Record
 
 _WRITE_OPTIONS = WriteOptions(manager="kube-controller-manager")
@@ -77,34 +80,30 @@ class GarbageCollector:
 
     async def _reconcile(self, key: Key) -> None:
         record = self._api.store.get(key)
-        if record is None:
-            return
-        target = self._resolve_target(record)
-        if target is None:
+        if record is None or resolve_target(self._api, key) is None:
             return
         if record.terminating:
-            await self._finalize_owner(record, target)
+            await self._finalize_owner(record)
         elif record.owner_uids:
-            await self._reconcile_dependent(record, target)
+            await self._reconcile_dependent(record)
 
-    async def _finalize_owner(self, record: Record, target: RequestTarget) -> None:
+    async def _finalize_owner(self, record: Record) -> None:
         """Orphan or delete a terminating object's dependents, then remove the corresponding finalizer."""
         dependents = self._api.store.list_dependents(record.uid)
         if ORPHAN_FINALIZER in record.finalizers:
             for dependent in dependents:
-                await self._remove_owner_references(dependent, {record.uid})
-            await self._remove_finalizer(target, ORPHAN_FINALIZER)
+                await self._remove_items(dependent, "ownerReferences", lambda owner: owner["uid"] == record.uid)
+            await self._remove_items(record, "finalizers", lambda name: name == ORPHAN_FINALIZER)
         elif FOREGROUND_FINALIZER in record.finalizers:
             for dependent in dependents:
-                if not dependent.terminating:
-                    await self._delete(dependent, PropagationPolicy.FOREGROUND)
+                await delete_record(self._api, dependent, PropagationPolicy.FOREGROUND, GARBAGE_COLLECTOR)
             if not any(
                 _blocks_owner_deletion(dependent, record.uid)
                 for dependent in self._api.store.list_dependents(record.uid)
             ):
-                await self._remove_finalizer(target, FOREGROUND_FINALIZER)
+                await self._remove_items(record, "finalizers", lambda name: name == FOREGROUND_FINALIZER)
 
-    async def _reconcile_dependent(self, record: Record, target: RequestTarget) -> None:
+    async def _reconcile_dependent(self, record: Record) -> None:
         references = record.object()["metadata"]["ownerReferences"]
         owner_states = {item["uid"]: self._get_owner_state(record.key, item) for item in references}
         states = set(owner_states.values())
@@ -113,9 +112,10 @@ class GarbageCollector:
         if OwnerState.PRESENT in states:
             stale_uids = {uid for uid, state in owner_states.items() if state is not OwnerState.PRESENT}
             if stale_uids:
-                await self._remove_owner_references(record, stale_uids)
+                await self._remove_items(record, "ownerReferences", lambda owner: owner["uid"] in stale_uids)
             return
-        await self._delete(record, PropagationPolicy.FOREGROUND if OwnerState.DELETING_DEPENDENTS in states else None)
+        propagation = PropagationPolicy.FOREGROUND if OwnerState.DELETING_DEPENDENTS in states else None
+        await delete_record(self._api, record, propagation, GARBAGE_COLLECTOR)
 
     def _get_owner_state(self, dependent: Key, reference: JsonObject) -> OwnerState:
         key = self._owner_key(dependent, reference)
@@ -134,50 +134,19 @@ class GarbageCollector:
             return None
         return Key(*resource.storage_key, dependent.namespace if resource.namespaced else "", reference["name"])
 
-    def _resolve_target(self, record: Record) -> RequestTarget | None:
-        key = record.key
-        resource = self._api.registry.lookup_stored(key.group, key.plural)
-        return None if resource is None else RequestTarget(resource, key.namespace, key.name)
+    async def _remove_items(self, record: Record, field: str, matches: Callable[[Any], bool]) -> None:
+        """Remove the matching items from a list in the object's metadata."""
 
-    async def _delete(self, record: Record, propagation: PropagationPolicy | None) -> None:
-        target = self._resolve_target(record)
-        if target is None:
-            return
-        options = DeleteOptions(propagation=propagation, uid=record.uid)
-        await _ignore_not_found_or_conflict(delete(self._api, target, options, GARBAGE_COLLECTOR))
+        def edit(live: JsonObject) -> JsonObject:
+            retained = [item for item in live["metadata"].get(field, ()) if not matches(item)]
+            return {**live, "metadata": {**live["metadata"], field: retained}}
 
-    async def _remove_owner_references(self, record: Record, owner_uids: set[str]) -> None:
-        target = self._resolve_target(record)
-        if target is None:
-            return
-
-        def without_owners(live: JsonObject) -> JsonObject:
-            retained = [item for item in live["metadata"].get("ownerReferences", ()) if item["uid"] not in owner_uids]
-            return {**live, "metadata": {**live["metadata"], "ownerReferences": retained}}
-
-        await _ignore_not_found_or_conflict(
-            update_object(self._api, target, without_owners, _WRITE_OPTIONS, GARBAGE_COLLECTOR)
-        )
-
-    async def _remove_finalizer(self, target: RequestTarget, finalizer: str) -> None:
-        def without_finalizer(live: JsonObject) -> JsonObject:
-            retained = [item for item in live["metadata"].get("finalizers", ()) if item != finalizer]
-            return {**live, "metadata": {**live["metadata"], "finalizers": retained}}
-
-        await _ignore_not_found_or_conflict(
-            update_object(self._api, target, without_finalizer, _WRITE_OPTIONS, GARBAGE_COLLECTOR)
-        )
+        if target := resolve_target(self._api, record.key):
+            await ignore_not_found_or_conflict(
+                update_object(self._api, target, edit, _WRITE_OPTIONS, GARBAGE_COLLECTOR)
+            )
 
 
 def _blocks_owner_deletion(dependent: Record, owner_uid: str) -> bool:
     references = dependent.object()["metadata"].get("ownerReferences", ())
     return any(item["uid"] == owner_uid and item.get("blockOwnerDeletion") for item in references)
-
-
-async def _ignore_not_found_or_conflict(write: Awaitable[object]) -> None:
-    """Await a write, ignoring errors that mean the object was deleted or recreated."""
-    try:
-        await write
-    except ApiError as error:
-        if error.code not in (404, 409):
-            raise

@@ -5,10 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from kube.ratelimit import map_concurrently
 from kube.workqueue import WorkerPool
-from standalone.apiserver.cleanup.workers import RETRYABLE_ERRORS, run_concurrently
+from standalone.apiserver.cleanup.workers import (
+    MAX_CONCURRENT_DELETES,
+    RETRYABLE_ERRORS,
+    delete_record,
+    resolve_target,
+)
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
+from standalone.apiserver.delete import PropagationPolicy
 from standalone.apiserver.kinds.core import NAMESPACE_FINALIZER
 from standalone.apiserver.kinds.crd import build_condition
 from standalone.apiserver.kinds.resources import NAMESPACE
@@ -64,7 +70,8 @@ class NamespaceController:
         if record is None or not record.terminating:
             return
         await store.flush()  # Commit in-flight writes so that the list below includes them.
-        failures = await self._delete_all(list(store.list_namespace(name)))
+        results = await map_concurrently(self._delete, list(store.list_namespace(name)), MAX_CONCURRENT_DELETES)
+        failures = list(filter(None, results))
         remaining = list(store.list_namespace(name))
         async with store.locked(target.key) as record:
             if record is None:
@@ -83,30 +90,15 @@ class NamespaceController:
         if failures:
             self._queue.add_after(name, RETRY_DELAY_S)
 
-    async def _delete_all(self, records: list[Record]) -> list[str]:
-        """Delete the objects and return an error message for each failure."""
-        failures: list[str] = []
-
-        async def work(record: Record) -> None:
-            failures.extend(await self._delete(record))
-
-        await run_concurrently(records, work)
-        return failures
-
-    async def _delete(self, record: Record) -> list[str]:
-        """Delete one object and return any error messages."""
-        if record.terminating:
-            return []
-        key = record.key
-        resource = self._api.registry.lookup_stored(key.group, key.plural)
-        if resource is None:
-            return [f"{key.plural}.{key.group} is not served"]
-        options = DeleteOptions(propagation=PropagationPolicy.BACKGROUND, uid=record.uid)
+    async def _delete(self, record: Record) -> str | None:
+        """Delete one object and return an error message on failure."""
+        if not record.terminating and resolve_target(self._api, record.key) is None:
+            return f"{record.key.plural}.{record.key.group} is not served"
         try:
-            await delete(self._api, RequestTarget(resource, key.namespace, key.name), options, NAMESPACE_CONTROLLER)
+            await delete_record(self._api, record, PropagationPolicy.BACKGROUND, NAMESPACE_CONTROLLER)
         except ApiError as error:
-            return [] if error.code in (404, 409) else [error.message]
-        return []
+            return error.message
+        return None
 
 
 def _build_conditions(

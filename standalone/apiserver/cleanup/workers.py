@@ -1,29 +1,36 @@
-"""Concurrency and error handling shared by the cleanup controllers."""
+"""Deletion and error handling shared by the cleanup controllers."""
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable
 
+from standalone.apiserver.context import ApiContext
+from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
+from standalone.apiserver.request import RequestTarget, UserInfo
 from standalone.status import ApiError
 from standalone.store.errors import StoreError
-from standalone.store.record import Record
+from standalone.store.record import Key, Record
 
 RETRYABLE_ERRORS = (ApiError, StoreError)
 MAX_CONCURRENT_DELETES = 32
 
 
-async def run_concurrently(records: Sequence[Record], work: Callable[[Record], Awaitable[None]]) -> None:
-    """Process records concurrently so that writes share commits. Errors are raised after all workers finish."""
-    remaining = iter(records)
+def resolve_target(api: ApiContext, key: Key) -> RequestTarget | None:
+    """Return the request target for a stored object, or None if its resource is not served."""
+    resource = api.registry.lookup_stored(key.group, key.plural)
+    return None if resource is None else RequestTarget(resource, key.namespace, key.name)
 
-    async def worker() -> None:
-        for record in remaining:  # Workers share the iterator, so each record is processed once.
-            await work(record)
 
-    results = await asyncio.gather(
-        *(worker() for _ in range(min(MAX_CONCURRENT_DELETES, len(records)))), return_exceptions=True
-    )
-    for failure in results:
-        if failure is not None:
-            raise failure
+async def delete_record(api: ApiContext, record: Record, propagation: PropagationPolicy | None, user: UserInfo) -> None:
+    """Delete an object, unless it is terminating, gone, recreated or not served. Raises ApiError."""
+    if not record.terminating and (target := resolve_target(api, record.key)):
+        await ignore_not_found_or_conflict(delete(api, target, DeleteOptions(propagation, record.uid), user))
+
+
+async def ignore_not_found_or_conflict(write: Awaitable[object]) -> None:
+    """Await a write, ignoring errors that mean the object was deleted or recreated."""
+    try:
+        await write
+    except ApiError as error:
+        if error.code not in (404, 409):
+            raise

@@ -150,7 +150,7 @@ async def test_cleanup_retries_after_commit_failure(
         return await delete(*arguments)
 
     monkeypatch.setattr("standalone.apiserver.cleanup.namespace.RETRY_DELAY_S", 0.01)
-    monkeypatch.setattr(f"standalone.apiserver.cleanup.{cleaner}.delete", flaky_delete)
+    monkeypatch.setattr("standalone.apiserver.cleanup.workers.delete", flaky_delete)
     for name in ("one", "two"):
         (await rest.post(widgets.path, widgets.make(name))).ok()
     path = f"{NAMESPACES}/{widgets.namespace}" if cleaner == "namespace" else widgets.crd_path
