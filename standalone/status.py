@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from standalone.resource import JsonObject, Resource
-from standalone.schema.errors import FieldError
+from standalone.schema.errors import FieldError, deduplicate
 from standalone.schema.errors import invalid as invalid_value
 
 
@@ -117,7 +117,7 @@ def forbidden(resource: Resource, name: str, detail: str, causes: Sequence[JsonO
 
 def invalid_object(resource: Resource, name: str, errors: Sequence[FieldError]) -> ApiError:
     """Build a 422 error with one cause per distinct field error."""
-    errors = list({(error.kind, error.message): error for error in errors}.values())
+    errors = deduplicate(errors)
     messages = list(dict.fromkeys(error.message for error in errors))
     text = messages[0] if len(messages) == 1 else f"[{', '.join(messages)}]"
     details = _build_details(replace(resource, plural=resource.kind), name)

@@ -11,7 +11,7 @@ from kube.timestamp import format_now
 from standalone.apiserver.admission import AdmissionChain
 from standalone.apiserver.kinds import core, crd
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE
-from standalone.apiserver.kinds.strategy import CUSTOM_RESOURCE_STRATEGY, DEFAULT_STRATEGY, Strategy, WriteRequest
+from standalone.apiserver.kinds.strategy import DEFAULT_STRATEGY, Strategy, WriteRequest
 from standalone.apiserver.request import RequestTarget
 from standalone.apiserver.scheduling import SerialExecutor
 from standalone.registry import Registry
@@ -69,11 +69,7 @@ class ApiContext:
     """Runs validation that can take seconds, so that it does not delay writes of other kinds."""
 
     def get_strategy(self, resource: Resource) -> Strategy:
-        return (
-            CUSTOM_RESOURCE_STRATEGY
-            if resource.custom
-            else BUILTIN_STRATEGIES.get(resource.storage_key, DEFAULT_STRATEGY)
-        )
+        return DEFAULT_STRATEGY if resource.custom else BUILTIN_STRATEGIES.get(resource.storage_key, DEFAULT_STRATEGY)
 
     async def run_validation(self, target: RequestTarget, size_bytes: int, work: Callable[[], Result]) -> Result:
         """Run `work`, using a thread if the object is large or its schema is expensive to validate."""

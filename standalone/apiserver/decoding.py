@@ -24,40 +24,27 @@ def validate_yaml_aliases(content: bytes) -> str | None:
     """Return an error message if aliases are recursive or expand too far. Raises YAMLError for invalid YAML."""
     if b"&" not in content or b"*" not in content:
         return None
-    return _AliasExpansionCounter().validate(content)
-
-
-class _AliasExpansionCounter:
-    """A counter that measures a YAML document's expanded size without constructing it."""
-
-    def __init__(self) -> None:
-        self._total = 0
-        self._sizes: dict[str, int] = {}
-        self._open: list[tuple[str | None, int]] = []
-
-    def validate(self, content: bytes) -> str | None:
-        for event in yaml.parse(content, Loader=yaml.CSafeLoader):
-            match event:
-                case yaml.AliasEvent(anchor=anchor):
-                    if anchor in {item for item, _ in self._open}:
-                        return f"YAML alias *{anchor} refers to itself"
-                    self._total += self._sizes.get(anchor or "", 0)  # The loader rejects undefined aliases later.
-                case yaml.ScalarEvent(anchor=anchor, value=value):
-                    self._total += 1 + len(value)
-                    self._record_anchor(anchor, 1 + len(value))
-                case yaml.CollectionStartEvent(anchor=anchor):
-                    self._open.append((anchor, self._total))
-                    self._total += 1
-                case yaml.CollectionEndEvent():
-                    anchor, before = self._open.pop()
-                    self._record_anchor(anchor, self._total - before)
-            if self._total > MAX_EXPANDED_YAML_SIZE:
-                return f"YAML aliases expand to more than {MAX_EXPANDED_YAML_SIZE} characters"
-        return None
-
-    def _record_anchor(self, anchor: str | None, size: int) -> None:
-        if anchor is not None:
-            self._sizes[anchor] = size
+    total = 0
+    sizes: dict[str | None, int] = {}
+    unclosed: list[tuple[str | None, int]] = []
+    for event in yaml.parse(content, Loader=yaml.CSafeLoader):
+        match event:
+            case yaml.AliasEvent(anchor=anchor):
+                if anchor in {item for item, _ in unclosed}:
+                    return f"YAML alias *{anchor} refers to itself"
+                total += sizes.get(anchor, 0)  # The loader rejects undefined aliases later.
+            case yaml.ScalarEvent(anchor=anchor, value=value):
+                sizes[anchor] = 1 + len(value)
+                total += sizes[anchor]
+            case yaml.CollectionStartEvent(anchor=anchor):
+                unclosed.append((anchor, total))
+                total += 1
+            case yaml.CollectionEndEvent():
+                anchor, before = unclosed.pop()
+                sizes[anchor] = total - before
+        if total > MAX_EXPANDED_YAML_SIZE:
+            return f"YAML aliases expand to more than {MAX_EXPANDED_YAML_SIZE} characters"
+    return None
 
 
 _MAX_SAFE_INTEGER: Final = 2**53
@@ -83,17 +70,8 @@ YamlLoader.yaml_implicit_resolvers = {
 }
 
 
-def normalize_numbers(value: Any) -> Any:
-    """Convert whole-number floats to integers, because typed clients reject `1.0` in an integer field."""
-    if type(value) is dict:
-        return {name: normalize_numbers(member) for name, member in value.items()}
-    if type(value) is list:
-        return [normalize_numbers(item) for item in value]
-    return _normalize_float(value) if type(value) is float else value
-
-
 def to_json_value(value: Any) -> Any:
-    """Convert decoded YAML to a JSON value. Raises ValueError if JSON cannot represent it."""
+    """Convert decoded YAML or JSON to a normalized JSON value. Raises ValueError if JSON cannot represent it."""
     if type(value) is dict:
         return {_to_json_key(name): to_json_value(member) for name, member in value.items()}
     if type(value) is list:
@@ -103,14 +81,11 @@ def to_json_value(value: Any) -> Any:
     if type(value) is float:
         if not math.isfinite(value):
             raise ValueError(f"the number {value} cannot be represented in JSON")
-        return _normalize_float(value)
+        # Typed clients reject `1.0` in an integer field.
+        return int(value) if abs(value) <= _MAX_SAFE_INTEGER and value.is_integer() else value
     if value is None or type(value) in (str, int, bool):
         return value
     raise ValueError(f"a value of type {type(value).__name__} cannot be represented in JSON")
-
-
-def _normalize_float(value: float) -> float:
-    return int(value) if abs(value) <= _MAX_SAFE_INTEGER and value.is_integer() else value
 
 
 def _to_json_key(name: Any) -> str:
@@ -137,7 +112,7 @@ def decode_json(content: bytes) -> Any:
         decoded = orjson.loads(content)
     except ValueError as error:
         raise bad_request(f"the body of the request is not valid JSON: {error}") from error
-    return normalize_numbers(decoded) if _FRACTION.search(content) else decoded
+    return to_json_value(decoded) if _FRACTION.search(content) else decoded
 
 
 def decode_yaml(content: bytes) -> Any:
@@ -181,28 +156,16 @@ def find_duplicate_fields(content: bytes) -> list[str]:
     orjson silently keeps the last duplicate, so this parses the document again with the slower `json` module.
     """
     paths: list[str] = []
-
-    def build_object(pairs: list[tuple[str, Any]]) -> _ObjectWithDuplicates:
-        counts = Counter(name for name, _ in pairs)
-        return _ObjectWithDuplicates(pairs, {name for name, count in counts.items() if count > 1})
-
-    _collect_duplicates(json.loads(content, object_pairs_hook=build_object), "", paths)
+    _collect_duplicates(json.loads(content, object_pairs_hook=tuple), "", paths)
     return paths
 
 
-class _ObjectWithDuplicates(dict[str, Any]):
-    """A decoded JSON object and its duplicate keys."""
-
-    def __init__(self, pairs: list[tuple[str, Any]], duplicates: set[str]) -> None:
-        super().__init__(pairs)
-        self.duplicates = duplicates
-
-
 def _collect_duplicates(value: Any, path: str, paths: list[str]) -> None:
-    if isinstance(value, _ObjectWithDuplicates):
+    if isinstance(value, tuple):  # The key-value pairs of an object.
         prefix = f"{path}." if path else ""
-        paths.extend(f"{prefix}{name}" for name in sorted(value.duplicates))
-        for name, member in value.items():
+        counts = Counter(name for name, _ in value)
+        paths.extend(sorted(f"{prefix}{name}" for name, count in counts.items() if count > 1))
+        for name, member in dict(value).items():
             _collect_duplicates(member, f"{prefix}{name}", paths)
     elif isinstance(value, list):
         for index, member in enumerate(value):

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from enum import StrEnum
 from typing import Any
 
+from kube.client import PropagationPolicy
 from standalone.apiserver.admission import Operation
 from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.conversion import decode_record
 from standalone.apiserver.kinds import core
+from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.request import Query, RequestTarget, UserInfo, WriteOptions, parse_dry_run
 from standalone.apiserver.scheduling import TimeSlice
+from standalone.apiserver.write import has_finalizers
 from standalone.resource import JsonObject
 from standalone.schema.errors import invalid, not_supported
 from standalone.status import (
@@ -36,14 +38,6 @@ _OPTION_TYPES = {
     "orphanDependents": bool,
     "propagationPolicy": str,
 }
-
-
-class PropagationPolicy(StrEnum):
-    """The garbage collection policy for a deleted object's dependents."""
-
-    BACKGROUND = "Background"
-    FOREGROUND = "Foreground"
-    ORPHAN = "Orphan"
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,10 +154,7 @@ def _mark_for_deletion(
     api: ApiContext, target: RequestTarget, live: JsonObject, propagation: PropagationPolicy | None
 ) -> JsonObject | None:
     """Return the object marked as terminating, or None if it has no finalizers and can be removed now."""
-    finalizers = _compute_finalizers(target, live, propagation)
-    is_namespace = target.resource.storage_key == ("", "namespaces")
-    if not finalizers and not (is_namespace and live.get("spec", {}).get("finalizers")):
-        return None
+    finalizers = _compute_finalizers(live, propagation)
     metadata = {**live["metadata"], "finalizers": finalizers}
     if not finalizers:
         del metadata["finalizers"]
@@ -172,12 +163,12 @@ def _mark_for_deletion(
         if "generation" in metadata:
             metadata["generation"] += 1
     marked = {**live, "metadata": metadata}
-    if is_namespace:
+    if target.resource is NAMESPACE:
         marked["status"] = {**live.get("status", {}), "phase": core.TERMINATING}
-    return marked
+    return marked if has_finalizers(target, marked) else None
 
 
-def _compute_finalizers(target: RequestTarget, live: JsonObject, propagation: PropagationPolicy | None) -> list[str]:
+def _compute_finalizers(live: JsonObject, propagation: PropagationPolicy | None) -> list[str]:
     """Return the object's finalizers, adjusted for the propagation policy."""
     present = list(live["metadata"].get("finalizers") or ())
     if propagation is None:

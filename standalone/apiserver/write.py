@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from standalone.apiserver.admission import Operation
 from standalone.apiserver.context import ApiContext, WriteResult
 from standalone.apiserver.conversion import decode_record
+from standalone.apiserver.kinds.resources import NAMESPACE
 from standalone.apiserver.metadata.object_meta import (
     copy_system_fields,
     get_resource_version,
@@ -95,7 +96,7 @@ async def replace_object(
 
     def replaced(live: JsonObject) -> JsonObject:
         _check_uid(target, live, obj)
-        if not api.get_strategy(target.resource).unconditional_update and not _get_requested_version(obj):
+        if target.resource.custom and not _get_requested_version(obj):
             raise version_missing(target.resource, target.name)
         return obj
 
@@ -120,32 +121,21 @@ async def update_object(
         if record is None:
             raise not_found(target.resource, target.name)
         size_bytes = max(options.body_bytes, len(record.body))
-        prepared = await api.run_validation(
+        live, obj, warnings = await api.run_validation(
             target,
             size_bytes,
             lambda: _prepare_update(
                 api, target, decode_record(target.resource, record), edit, options, applied=applied
             ),
         )
-        warnings = prepared.warnings
         with attach_warnings(warnings):
-            warnings += await api.admission.review(Operation.UPDATE, target, prepared.obj, prepared.live, options, user)
-        if prepared.unchanged:
-            return WriteResult(200, prepared.live, record, tuple(warnings))
+            warnings += await api.admission.review(Operation.UPDATE, target, obj, live, options, user)
+        if obj is live:
+            return WriteResult(200, live, record, tuple(warnings))
         if options.dry_run:
-            return WriteResult(200, prepared.obj, None, tuple(warnings))
-        stored = await store_or_delete(api, target, prepared.obj)
-    return WriteResult(200, prepared.obj, stored, tuple(warnings))
-
-
-@dataclass(frozen=True, slots=True)
-class _PreparedUpdate:
-    """A validated update that is ready for admission."""
-
-    live: JsonObject
-    obj: JsonObject
-    unchanged: bool
-    warnings: list[str]
+            return WriteResult(200, obj, None, tuple(warnings))
+        stored = await store_or_delete(api, target, obj)
+    return WriteResult(200, obj, stored, tuple(warnings))
 
 
 def _prepare_update(
@@ -156,18 +146,18 @@ def _prepare_update(
     options: WriteOptions,
     *,
     applied: bool,
-) -> _PreparedUpdate:
-    """Apply `edit`, then default and validate the result."""
+) -> tuple[JsonObject, JsonObject, list[str]]:
+    """Apply `edit`, then default and validate. Return `live`, the result (`live` itself if unchanged) and warnings."""
     proposed = dict(edit(live))
     warnings = normalize_object(api, target, proposed, live, options)
     with attach_warnings(warnings):
         proposed = _apply_update_strategy(api, target, live, proposed)
         if not applied:
             update_managed_fields(api, target, live, proposed, options.manager, api.now())
-        unchanged = json_equal(proposed, live)
-        if not unchanged:
-            validate_object(api, target, proposed, live)
-    return _PreparedUpdate(live, proposed, unchanged, warnings)
+        if json_equal(proposed, live):
+            return live, live, warnings
+        validate_object(api, target, proposed, live)
+    return live, proposed, warnings
 
 
 def _apply_update_strategy(
@@ -185,11 +175,7 @@ def _apply_update_strategy(
 
 async def store_or_delete(api: ApiContext, target: RequestTarget, obj: JsonObject) -> Record:
     """Store the object, or delete it if it is terminating and has no finalizers. The caller must lock its key."""
-    metadata = obj["metadata"]
-    finalizers = metadata.get("finalizers") or (
-        obj.get("spec", {}).get("finalizers") if _is_namespace(target) else None
-    )
-    if "deletionTimestamp" in metadata and not finalizers:
+    if "deletionTimestamp" in obj["metadata"] and not has_finalizers(target, obj):
         return await api.store.remove(target.key, obj)
     return await api.store.put(target.key, obj)
 
@@ -233,5 +219,6 @@ def _get_requested_version(obj: JsonObject) -> str:
     return get_resource_version(metadata) if isinstance(metadata, dict) else ""
 
 
-def _is_namespace(target: RequestTarget) -> bool:
-    return target.resource.storage_key == ("", "namespaces")
+def has_finalizers(target: RequestTarget, obj: JsonObject) -> bool:
+    """Return whether the object has finalizers. A Namespace also has them in its spec."""
+    return bool(obj["metadata"].get("finalizers") or (target.resource is NAMESPACE and obj["spec"].get("finalizers")))

@@ -17,7 +17,6 @@ from standalone.fields.fieldset import (
     has_path,
     item_element,
     iter_paths,
-    recursive_difference,
 )
 from standalone.fields.managed_fields import (
     UPDATE,
@@ -27,11 +26,11 @@ from standalone.fields.managed_fields import (
     Managers,
     apply_manager_id,
     decode_managed_fields,
-    encode_managed_fields,
     find_conflicts,
     get_managed_fields,
     get_reset_fields,
     release_fields,
+    set_managed_fields,
     strip_system_fields,
     update_manager_id,
     update_managers,
@@ -99,6 +98,7 @@ def _format_conflicts(conflicts: tuple[FieldConflict, ...]) -> str:
     return f"Apply failed with {len(conflicts)} conflicts: " + "\n".join(lines)
 
 
+_TYPE_NAMES: Final = {bool: "boolean", str: "string", dict: "map", list: "list"}
 _SCALAR_NAMES: Final = {
     "numeric": "numeric (int or float)",
     "string": "string",
@@ -111,41 +111,15 @@ def validate_types(merge_schema: MergeSchema, value: Any, path: tuple[str, ...] 
     """Return error messages for undeclared fields, wrong types and invalid list keys, in document order."""
     if value is None:
         return []
-    if isinstance(value, dict):
-        return (
-            _validate_map(merge_schema, value, path)
-            if merge_schema.allows_map
-            else [_format_type_mismatch(merge_schema, value, path)]
-        )
-    if isinstance(value, list):
-        return (
-            _validate_list(merge_schema, value, path)
-            if merge_schema.allows_list
-            else [_format_type_mismatch(merge_schema, value, path)]
-        )
-    return (
-        [] if _matches_scalar_type(merge_schema.scalar, value) else [_format_type_mismatch(merge_schema, value, path)]
-    )
-
-
-def _matches_scalar_type(scalar: str, value: Any) -> bool:
-    if scalar == "untyped":
-        return True
-    if isinstance(value, bool):
-        return scalar == "boolean"
-    if isinstance(value, str):
-        return scalar == "string"
-    return scalar == "numeric"
-
-
-def _format_type_mismatch(merge_schema: MergeSchema, value: Any, path: tuple[str, ...]) -> str:
+    if isinstance(value, dict) and merge_schema.allows_map:
+        return _validate_map(merge_schema, value, path)
+    if isinstance(value, list) and merge_schema.allows_list:
+        return _validate_list(merge_schema, value, path)
+    found = _TYPE_NAMES.get(type(value), "numeric")
+    if not isinstance(value, dict | list) and merge_schema.scalar in ("untyped", found):
+        return []
     expected = _SCALAR_NAMES.get(merge_schema.scalar) or ("map" if merge_schema.allows_map else "list")
-    return f"{format_path(path)}: expected {expected}, got {_type_name(value)}"
-
-
-def _type_name(value: Any) -> str:
-    names = {bool: "boolean", str: "string", dict: "map", list: "list"}
-    return next((name for kind, name in names.items() if isinstance(value, kind)), "numeric")
+    return [f"{format_path(path)}: expected {expected}, got {found}"]
 
 
 def _validate_map(merge_schema: MergeSchema, value: dict[str, Any], path: tuple[str, ...]) -> list[str]:
@@ -259,7 +233,9 @@ def server_side_apply(
         result, owners = _apply(request, managers, force=True)
     if manager == _KUBECTL:
         result = _with_last_applied(result, applied)
-    return _with_managed_fields(result, owners)
+    result = {**result, "metadata": dict(result.get("metadata") or {})}
+    set_managed_fields(result, owners)
+    return result
 
 
 def _check_apply_patch(applied: dict[str, Any], api_version: str, kind: str) -> None:
@@ -310,8 +286,8 @@ def _load_managers(request: _ApplyRequest, live: dict[str, Any] | None) -> Manag
 def _apply(request: _ApplyRequest, managers: Managers, *, force: bool) -> tuple[dict[str, Any], Managers]:
     merged = merge(request.merge_schema, request.live, request.applied)
     last = managers.get(request.manager_id)
-    applied_fields = recursive_difference(
-        collect_applied_fields(request.merge_schema, request.applied), request.excluded
+    applied_fields = difference(
+        collect_applied_fields(request.merge_schema, request.applied), request.excluded, recursive=True
     )
     updated_managers = {
         **managers,
@@ -388,10 +364,3 @@ def _with_last_applied(result: dict[str, Any], applied: dict[str, Any]) -> dict[
     if sum(len(name) + len(str(value)) for name, value in synced.items()) > _MAX_ANNOTATIONS_BYTES:
         del synced[LAST_APPLIED]
     return {**result, "metadata": {**result["metadata"], "annotations": synced}}
-
-
-def _with_managed_fields(result: dict[str, Any], managers: Managers) -> dict[str, Any]:
-    metadata = dict(result.get("metadata") or {})
-    if managers:
-        metadata["managedFields"] = encode_managed_fields(managers)
-    return {**result, "metadata": metadata}

@@ -11,9 +11,9 @@ from standalone.fields.fieldset import (
     FieldSet,
     collect_all_fields,
     collect_member_fields,
+    difference,
+    group_items,
     is_atomic,
-    item_element,
-    recursive_difference,
     union,
 )
 from standalone.fields.merge_schema import DEDUCED, MergeSchema
@@ -36,21 +36,21 @@ class Comparison:
         """Return the comparison without the `excluded` fields and their descendants."""
         if not excluded:
             return self
-        return Comparison(*(recursive_difference(part, excluded) for part in (self.removed, self.modified, self.added)))
+        return Comparison(
+            *(difference(part, excluded, recursive=True) for part in (self.removed, self.modified, self.added))
+        )
 
 
 NO_CHANGES: Final = Comparison({}, {}, {})
 
 
+@dataclass(slots=True)
 class _SubtreeDiff:
     """The differences within one subtree. An attribute is None if there are no changes of that type."""
 
-    __slots__ = ("added", "modified", "removed")
-
-    def __init__(self, removed: FieldSet | None, modified: FieldSet | None, added: FieldSet | None) -> None:
-        self.removed = removed
-        self.modified = modified
-        self.added = added
+    removed: FieldSet | None
+    modified: FieldSet | None
+    added: FieldSet | None
 
 
 def compare(merge_schema: MergeSchema, old: dict[str, Any], new: dict[str, Any]) -> Comparison:
@@ -120,7 +120,7 @@ def _attach(element: str, subtree: _SubtreeDiff, removed: FieldSet, modified: Fi
 
 
 def _compare_lists(merge_schema: MergeSchema, old: list[Any], new: list[Any]) -> _SubtreeDiff:
-    before, after = _group_by_element(merge_schema, *_drop_equal_items(old, new))
+    before, after = (group_items(merge_schema, items) for items in _drop_equal_items(old, new))
     removed: FieldSet = {}
     modified: FieldSet = {}
     added: FieldSet = {}
@@ -152,18 +152,6 @@ def _compare_items(
         removed[element] = union(removed.get(element, {}), collect_all_fields(merge_schema.item, old[0]))
     elif new:
         added[element] = union(added.get(element, {}), collect_all_fields(merge_schema.item, new[0]))
-
-
-def _group_by_element(
-    merge_schema: MergeSchema, old: list[Any], new: list[Any]
-) -> tuple[dict[str, list[Any]], dict[str, list[Any]]]:
-    groups: tuple[dict[str, list[Any]], dict[str, list[Any]]] = ({}, {})
-    for group, items in zip(groups, (old, new), strict=True):
-        for item in items:
-            element = item_element(merge_schema, item)
-            if element is not None:
-                group.setdefault(element, []).append(item)
-    return groups
 
 
 def _drop_equal_items(old: list[Any], new: list[Any]) -> tuple[list[Any], list[Any]]:

@@ -46,37 +46,17 @@ def _union_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
     return _node(is_member(left) or is_member(right), joined)
 
 
-def difference(left: FieldSet, right: FieldSet) -> FieldSet:
-    """Return `left` without the members of `right`, keeping their descendants."""
+def difference(left: FieldSet, right: FieldSet, *, recursive: bool = False) -> FieldSet:
+    """Return `left` without the members of `right`. With `recursive`, their descendants are removed too."""
     result: FieldSet | None = None
     for element, right_value in right.items():
         left_value = left.get(element)
         if left_value is None or element == SELF:
             continue
-        retained = _node_or_none(
-            is_member(left_value) and not is_member(right_value),
-            difference(_children(left_value), _children(right_value)),
-        )
-        if retained == left_value:
-            continue
-        result = dict(left) if result is None else result
-        _set_or_delete(result, element, retained)
-    return left if result is None else result
-
-
-def recursive_difference(left: FieldSet, right: FieldSet) -> FieldSet:
-    """Return `left` without the members of `right` or their descendants."""
-    result: FieldSet | None = None
-    for element, right_value in right.items():
-        left_value = left.get(element)
-        if left_value is None or element == SELF:
-            continue
-        removed = is_member(right_value)
-        retained = (
-            None
-            if removed
-            else _node_or_none(is_member(left_value), recursive_difference(_children(left_value), right_value))
-        )
+        retained = None
+        if not (recursive and is_member(right_value)):
+            descendants = difference(_children(left_value), _children(right_value), recursive=recursive)
+            retained = _node_or_none(is_member(left_value) and not is_member(right_value), descendants)
         if retained == left_value:
             continue
         result = dict(left) if result is None else result
@@ -202,14 +182,14 @@ def is_atomic(merge_schema: MergeSchema, value: Any) -> bool:
     return True
 
 
-def group_items(merge_schema: MergeSchema, items: list[Any]) -> Iterator[tuple[str, list[Any]]]:
+def group_items(merge_schema: MergeSchema, items: list[Any]) -> dict[str, list[Any]]:
     """Group list items by path element, preserving order."""
     found: dict[str, list[Any]] = {}
     for item in items:
         element = item_element(merge_schema, item)
         if element is not None:
             found.setdefault(element, []).append(item)
-    yield from found.items()
+    return found
 
 
 def collect_all_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
@@ -219,7 +199,7 @@ def collect_all_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
     if isinstance(value, dict):
         return {SELF: MEMBER, **collect_member_fields(merge_schema, value)}
     subtree: FieldSet = {SELF: MEMBER}
-    for element, duplicates in group_items(merge_schema, value):
+    for element, duplicates in group_items(merge_schema, value).items():
         subtree[element] = collect_all_fields(merge_schema.item, duplicates[0]) if len(duplicates) == 1 else MEMBER
     return subtree
 
@@ -250,7 +230,7 @@ def collect_applied_fields(merge_schema: MergeSchema, value: Any) -> FieldSet:
                 owned=name not in merge_schema.fields,
             )
         return subtree
-    for element, duplicates in group_items(merge_schema, value):
+    for element, duplicates in group_items(merge_schema, value).items():
         if len(duplicates) > 1:
             subtree[element] = MEMBER
         else:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from standalone.fields.compare import Comparison, compare
-from standalone.fields.fieldset import FieldSet, difference, intersection, recursive_difference, union
+from standalone.fields.fieldset import FieldSet, difference, intersection, union
 from standalone.fields.merge_schema import MergeSchema, derive_merge_schema
 from standalone.schema.structural import StructuralSchema
 
@@ -236,7 +236,7 @@ def track_update(
             excluded=get_reset_fields(subresource, has_status=has_status),
             now=now,
         )
-    _set_managed_fields(new, encode_managed_fields(cap_update_managers(managers)))
+    set_managed_fields(new, cap_update_managers(managers))
 
 
 def update_managers(
@@ -253,7 +253,7 @@ def update_managers(
     changes = compare(merge_schema, before, after).without(excluded)
     conflicts = find_conflicts(managers, changes, exclude=None)
     result = release_fields(managers, changes, conflicts, exclude=None)
-    acquired = strip_system_fields(recursive_difference(changes.written, excluded))
+    acquired = strip_system_fields(difference(changes.written, excluded, recursive=True))
     if acquired:
         previous = result.get(manager_id)
         fields = acquired if previous is None else union(acquired, previous.fields)
@@ -280,9 +280,9 @@ def _decode_or_empty(entries: Any) -> Managers:
         return {}
 
 
-def _set_managed_fields(obj: dict[str, Any], entries: list[dict[str, Any]]) -> None:
+def set_managed_fields(obj: dict[str, Any], managers: Managers) -> None:
     metadata = obj.setdefault("metadata", {})
-    if entries:
-        metadata["managedFields"] = entries
+    if managers:
+        metadata["managedFields"] = encode_managed_fields(managers)
     else:
         metadata.pop("managedFields", None)

@@ -31,17 +31,9 @@ def format_cell(column_type: str, value: Any, now: datetime) -> Any:
 
 def format_value(value: Any) -> str:
     """Format a value for a string column, using JSON for lists and objects."""
-    match value:
-        case None:
-            return "<no value>"
-        case str():
-            return value
-        case bool():
-            return "true" if value else "false"
-        case int() | float():
-            return go_format.format_number(value)
-        case _:
-            return go_format.format_json(value)
+    if value is None:
+        return "<no value>"
+    return value if isinstance(value, str) else go_format.format_value(value)
 
 
 IncludeObject = Literal["Metadata", "Object", "None"]
@@ -53,22 +45,17 @@ def build_table(
     *,
     include_object: IncludeObject = "Metadata",
     list_metadata: Mapping[str, Any] | None = None,
-    with_columns: bool = True,
     now: datetime | None = None,
 ) -> dict[str, Any]:
-    """Build a Table with one row per object.
-
-    `with_columns=False` omits the column definitions. Ages are relative to `now`, by default the current time.
-    """
+    """Build a Table with one row per object. Ages are relative to `now`, by default the current time."""
     columns = _get_columns(resource)
-    document: dict[str, Any] = {
+    return {
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
         "metadata": dict(list_metadata or {}),
-        "columnDefinitions": [_build_column_definition(column) for column in columns] if with_columns else [],
+        "columnDefinitions": [_build_column_definition(column) for column in columns],
         "rows": build_rows(resource, objects, include_object=include_object, now=now),
     }
-    return document
 
 
 def build_rows(

@@ -11,6 +11,8 @@ from typing import Any
 
 import orjson
 
+from kube.timestamp import format_time
+
 
 class WireType(IntEnum):
     """The protobuf wire types, excluding the deprecated group types."""
@@ -148,8 +150,12 @@ def map_entry(value: Converter) -> Callable[[int | bytes], tuple[str, Any]]:
 
 def seconds_time(raw: int | bytes) -> str | None:
     """Convert a meta/v1 Time to RFC 3339, or to None for the zero time."""
-    instant = _decode_timestamp(raw)
-    return None if instant is None else f"{instant:%Y-%m-%dT%H:%M:%S}Z"
+    parts = dict(iter_fields(require_bytes(raw)))
+    seconds = integer(parts.get(1, 0))
+    try:
+        return format_time(datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=seconds)) if parts else None
+    except OverflowError:
+        raise ValueError(f"{seconds} s is outside the years 1 to 9999") from None
 
 
 def int_or_string(raw: int | bytes) -> int | str:
@@ -165,17 +171,6 @@ def json_object(raw: int | bytes) -> Any:
         return orjson.loads(require_bytes(text)) if text else None
     except orjson.JSONDecodeError as error:
         raise ValueError(f"expected JSON, {error}") from None
-
-
-def _decode_timestamp(raw: int | bytes) -> datetime | None:
-    parts = dict(iter_fields(require_bytes(raw)))
-    if not parts:
-        return None
-    seconds, nanos = integer(parts.get(1, 0)), integer(parts.get(2, 0))
-    try:
-        return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=seconds, microseconds=nanos // 1000)
-    except OverflowError:
-        raise ValueError(f"{seconds} s is outside the years 1 to 9999") from None
 
 
 def require_bytes(raw: int | bytes) -> bytes:

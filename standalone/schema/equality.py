@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 import orjson
@@ -21,24 +22,16 @@ def json_equal(left: Any, right: Any) -> bool:
         return False
     if kind not in _CONTAINERS:
         return True
-    return _encodings_equal(left, right) or _deep_equal(left, right)
+    with suppress(TypeError):  # orjson cannot encode integers wider than 64 bits.
+        if orjson.dumps(left) == orjson.dumps(right):
+            return True
+    return _types_equal(left, right)
 
 
-def _encodings_equal(left: Any, right: Any) -> bool:
-    try:
-        return orjson.dumps(left) == orjson.dumps(right)
-    except TypeError:  # orjson cannot encode integers wider than 64 bits.
-        return False
-
-
-def _deep_equal(left: Any, right: Any) -> bool:
-    """Compare recursively. This slow path handles equal values whose keys are in a different order."""
+def _types_equal(left: Any, right: Any) -> bool:
+    """Compare the types within equal values. This slow path handles keys that are in a different order."""
     if left is right:
         return True
-    if type(left) is not type(right):
-        return False
     if isinstance(left, dict):
-        return len(left) == len(right) and all(key in right and _deep_equal(left[key], right[key]) for key in left)
-    if isinstance(left, list):
-        return len(left) == len(right) and all(map(_deep_equal, left, right))
-    return bool(left == right)
+        return all(_types_equal(left[key], right[key]) for key in left)
+    return all(map(_types_equal, left, right)) if isinstance(left, list) else type(left) is type(right)

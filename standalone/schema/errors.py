@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, NamedTuple
@@ -75,7 +75,7 @@ class FieldError:
         """The message without the field path."""
         text = _TITLES[self.kind]
         if self.kind not in _WITHOUT_VALUE and self.value is not Omitted.OMITTED:
-            text = f"{text}: {_format_value(self.value)}"
+            text = f"{text}: {go_format.format_value(self.value)}"
         return f"{text}: {self.detail}" if self.detail else text
 
     @property
@@ -84,22 +84,16 @@ class FieldError:
         return {"reason": self.kind.value, "message": self.body, "field": self.field}
 
 
-def _format_value(value: Any) -> str:
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, int | float):
-        return go_format.format_number(value)
-    if isinstance(value, str):
-        return go_format.quote(value)
-    return go_format.format_json(value)
-
-
 class SchemaError(Exception):
     """A CRD schema is invalid or unsupported. `errors` lists every problem."""
 
     def __init__(self, errors: Iterable[FieldError]) -> None:
         self.errors = tuple(errors)
         super().__init__("; ".join(error.message for error in self.errors))
+
+
+def deduplicate(errors: Iterable[FieldError]) -> list[FieldError]:
+    return list({(error.kind, error.message): error for error in errors}.values())
 
 
 def required(field: str, detail: str = "") -> FieldError:
@@ -147,31 +141,16 @@ class FieldPath(NamedTuple):
     is_key: bool = False
 
 
-def format_path(path: FieldPath | None) -> str:
-    """Format a path with dotted map keys (`spec.labels.app`), as OpenAPI validation errors do."""
-    return "".join(
-        f"[{step.step}]" if isinstance(step.step, int) else f".{step.step}" if step.parent else step.step
-        for step in _iter_steps(path)
-    )
+def format_path(path: FieldPath | None, *, bracket_keys: bool = False) -> str:
+    """Format a path, by default with dotted map keys (`spec.labels.app`) as in OpenAPI validation errors."""
+    if path is None:
+        return ""
+    parent = format_path(path.parent, bracket_keys=bracket_keys)
+    if isinstance(path.step, int) or (bracket_keys and path.is_key):
+        return f"{parent}[{path.step}]"
+    return f"{parent}.{path.step}" if path.parent else path.step
 
 
 def format_path_with_keys(path: FieldPath | None) -> str:
     """Format a path with bracketed map keys (`spec.labels[app]`). The root is `<nil>`."""
-    if path is None:
-        return "<nil>"
-    return "".join(
-        f"[{step.step}]"
-        if isinstance(step.step, int) or step.is_key
-        else f".{step.step}"
-        if step.parent
-        else str(step.step)
-        for step in _iter_steps(path)
-    )
-
-
-def _iter_steps(path: FieldPath | None) -> Iterator[FieldPath]:
-    steps: list[FieldPath] = []
-    while path is not None:
-        steps.append(path)
-        path = path.parent
-    return reversed(steps)
+    return format_path(path, bracket_keys=True) or NO_FIELD

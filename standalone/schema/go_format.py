@@ -56,6 +56,13 @@ def format_number(value: float) -> str:
     return f"{value:.{decimals}f}"
 
 
+def format_value(value: Any) -> str:
+    """Format any JSON value, quoting strings."""
+    if isinstance(value, str):
+        return quote(value)
+    return format_number(value) if type(value) in (int, float) else format_json(value)
+
+
 def format_json(value: Any) -> str:
     """Return compact JSON with sorted keys and HTML characters escaped, as Go's json.Marshal writes it."""
     return orjson.dumps(_normalize_numbers(value), option=orjson.OPT_SORT_KEYS).decode().translate(_HTML)

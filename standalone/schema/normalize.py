@@ -23,9 +23,11 @@ def prune_object(root: SchemaNode, obj: dict[str, Any], old: Any = ABSENT) -> li
     return sorted(dropped)
 
 
-def prune_value(node: SchemaNode, value: Any) -> None:
-    """Remove unknown fields from a nested value in place."""
-    _prune(node, value, ABSENT, "", [])
+def has_unknown_fields(node: SchemaNode, value: Any) -> bool:
+    """Return whether pruning would change a nested value."""
+    dropped: list[str] = []
+    _prune(node, copy.deepcopy(value), ABSENT, "", dropped)
+    return bool(dropped)
 
 
 def _prune(node: SchemaNode, value: Any, old: Any, path: str, dropped: list[str]) -> None:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from typing import Any, Final
 
 import orjson
@@ -16,12 +16,13 @@ from standalone.schema.errors import (
     FieldError,
     FieldErrorType,
     SchemaError,
+    deduplicate,
     forbidden,
     invalid,
 )
 from standalone.schema.formats import Pattern
 from standalone.schema.node import ABSENT, ListType, SchemaNode, ValidationRule, ValueConstraints
-from standalone.schema.normalize import apply_defaults, prune_object, prune_value
+from standalone.schema.normalize import apply_defaults, has_unknown_fields, prune_object
 from standalone.schema.object_validation import check_uniqueness, check_value, validate_value
 from standalone.schema.rules import RuleNode, compile_rules
 from standalone.schema.sandbox import validate_rules
@@ -109,17 +110,11 @@ def validate_defaults(root: SchemaNode, path: str) -> list[FieldError]:
 
 def _validate_default(node: SchemaNode, path: str) -> list[FieldError]:
     default = node.default
-    if not json_equal(_prune_copy(node, default), default):
+    if has_unknown_fields(node, default):
         return [invalid(path, default, "must not have unknown fields")]
     errors = validate_value(node, default, None)
     check_uniqueness(node, default, ABSENT, None, errors)
     return [replace(error, field=_join_path(path, error.field)) for error in errors]
-
-
-def _prune_copy(node: SchemaNode, default: Any) -> Any:
-    pruned = copy.deepcopy(default)
-    prune_value(node, pruned)
-    return pruned
 
 
 def _join_path(path: str, field: str) -> str:
@@ -146,25 +141,10 @@ class StructuralSchema:
 
         `field` is the schema's path within the CRD, used in error messages.
         """
-        content = orjson.dumps(openapi)
-        found = _schema_cache.get(content)
-        if found is None:
-            found = cls._parse(openapi, field)
-            for oldest in tuple(_schema_cache)[
-                : 1 - _MAX_CACHED_SCHEMAS
-            ]:  # Copy the keys: other threads use the cache.
-                _schema_cache.pop(oldest, None)
-            _schema_cache[content] = found
-        return found
-
-    @classmethod
-    def _parse(cls, openapi: Mapping[str, Any], field: str) -> StructuralSchema:
-        if errors := validate_schema(openapi, field):
-            raise SchemaError(errors)
-        root = parse_node(openapi)
-        if errors := validate_defaults(root, field):
-            raise SchemaError(errors)
-        return cls(root, compile_rules(root, field) if root.rules or root.has_nested_rules else None)
+        try:
+            return _parse_cached(orjson.dumps(openapi))
+        except SchemaError as error:
+            raise SchemaError(replace(each, field=field + each.field) for each in error.errors) from None
 
     @classmethod
     def from_stored(cls, openapi: Mapping[str, Any]) -> StructuralSchema:
@@ -203,7 +183,7 @@ class StructuralSchema:
         errors.extend(self._validate_uniqueness(obj, old))
         if self.rules is not None:
             errors.extend(_report_skipped_rules(errors) or validate_rules(self.rules, obj, previous))
-        return _deduplicate(errors)
+        return deduplicate(errors)
 
     def _validate_uniqueness(self, obj: dict[str, Any], old: dict[str, Any] | None) -> list[FieldError]:
         """Report duplicate list items, unless the stored object already had duplicates."""
@@ -216,15 +196,15 @@ class StructuralSchema:
         return errors
 
 
-_MAX_CACHED_SCHEMAS: Final = 64
-_schema_cache: Final[dict[bytes, StructuralSchema]] = {}
-"""Lets the registry reuse a schema that was parsed during CRD validation."""
-
-
-def _deduplicate(errors: list[FieldError]) -> list[FieldError]:
-    if len(errors) < 2:
-        return errors
-    return list({(error.kind, error.message): error for error in errors}.values())
+@lru_cache(maxsize=64)  # Lets the registry reuse a schema that was parsed during CRD validation.
+def _parse_cached(content: bytes) -> StructuralSchema:
+    openapi = orjson.loads(content)
+    if errors := validate_schema(openapi, ""):
+        raise SchemaError(errors)
+    root = parse_node(openapi)
+    if errors := validate_defaults(root, ""):
+        raise SchemaError(errors)
+    return StructuralSchema(root, compile_rules(root, "") if root.rules or root.has_nested_rules else None)
 
 
 def _report_skipped_rules(errors: list[FieldError]) -> list[FieldError]:

@@ -6,8 +6,7 @@ import asyncio
 import os
 import sqlite3
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from queue import Empty, SimpleQueue
@@ -44,32 +43,12 @@ CREATE TABLE meta (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;
 _ROW_COUNTS = (256, 64, 16, 4, 1)
 
 
-def _build_insert(statement: str, row: str, count: int, tail: str = "") -> str:
-    return f"{statement} VALUES {','.join([row] * count)}{tail}"
-
-
-_UPSERT = {
-    count: _build_insert(
-        "INSERT INTO objects (resource_group, plural, namespace, name, version)",
-        "(?,?,?,?,?)",
-        count,
-        " ON CONFLICT DO UPDATE SET version = excluded.version",
-    )
-    for count in _ROW_COUNTS
-}
-_REMOVE = {
-    count: "DELETE FROM objects WHERE (resource_group, plural, namespace, name) IN "
-    f"(VALUES {','.join(['(?,?,?,?)'] * count)})"
-    for count in _ROW_COUNTS
-}
-_APPEND = {
-    count: _build_insert(
-        "INSERT INTO events (resource_group, plural, namespace, name, version, body, type, previous_version)",
-        "(?,?,?,?,?,?,?,?)",
-        count,
-    )
-    for count in _ROW_COUNTS
-}
+_KEY_COLUMNS = "resource_group, plural, namespace, name"
+_UPSERT = (
+    f"INSERT INTO objects ({_KEY_COLUMNS}, version) VALUES %s ON CONFLICT DO UPDATE SET version = excluded.version"
+)
+_REMOVE = f"DELETE FROM objects WHERE ({_KEY_COLUMNS}) IN (VALUES %s)"
+_APPEND = f"INSERT INTO events ({_KEY_COLUMNS}, version, body, type, previous_version) VALUES %s"
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +101,7 @@ class Database:
 
     def _load(self) -> StoredState:
         current = {version for (version,) in self._connection.execute("SELECT version FROM objects")}
-        compacted_version = self._read_meta("horizon")
+        compacted_version = _read_meta(self._connection, "horizon")
         records: dict[int, Record] = {}
         events: list[Event] = []
         rows = self._connection.execute(
@@ -136,7 +115,10 @@ class Database:
         if missing := current - records.keys():
             raise ValueError(f"the data for {len(missing)} objects is missing")
         return StoredState(
-            self._read_meta("version"), compacted_version, [records[version] for version in current], events
+            _read_meta(self._connection, "version"),
+            compacted_version,
+            [records[version] for version in current],
+            events,
         )
 
     def commit(self, events: Sequence[Event]) -> None:
@@ -148,7 +130,8 @@ class Database:
             raise sqlite3.OperationalError(f"{self._path} has been removed or replaced; restore it or restart dns-api")
         written = [event.record for event in events if event.type is not EventType.DELETED]
         removed = [event.record.key for event in events if event.type is EventType.DELETED]
-        with self._transaction() as connection:
+        with self._connection as connection:  # Commits on success and rolls back on any exception.
+            connection.execute("BEGIN IMMEDIATE")
             self._execute_rows(_UPSERT, [(*record.key, record.version) for record in written])
             self._execute_rows(_REMOVE, removed)
             self._execute_rows(_APPEND, [_event_row(event) for event in events])
@@ -161,7 +144,8 @@ class Database:
 
         Raises sqlite3.Error on failure.
         """
-        with self._transaction() as connection:
+        with self._connection as connection:  # Commits on success and rolls back on any exception.
+            connection.execute("BEGIN IMMEDIATE")
             connection.execute("UPDATE meta SET value = ? WHERE name = 'horizon'", (compacted_version,))
             connection.execute(
                 "DELETE FROM events WHERE version <= ? AND version NOT IN (SELECT version FROM objects) AND version NOT IN "
@@ -169,29 +153,14 @@ class Database:
                 (compacted_version, compacted_version),
             )
 
-    @contextmanager
-    def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """Commit on success and roll back on any exception."""
-        connection = self._connection
-        connection.execute("BEGIN IMMEDIATE")
-        try:
-            yield connection
-            connection.execute("COMMIT")
-        except BaseException:
-            if connection.in_transaction:
-                connection.execute("ROLLBACK")
-            raise
-
-    def _execute_rows(self, statements: dict[int, str], rows: Sequence[Sequence[object]]) -> None:
+    def _execute_rows(self, statement: str, rows: Sequence[Sequence[object]]) -> None:
         start = 0
         for count in _ROW_COUNTS:
             while len(rows) - start >= count:
                 values = [value for row in rows[start : start + count] for value in row]
-                self._connection.execute(statements[count], values)
+                placeholders = f"({','.join('?' * len(rows[0]))})"
+                self._connection.execute(statement % ",".join([placeholders] * count), values)
                 start += count
-
-    def _read_meta(self, name: str) -> int:
-        return _read_meta(self._connection, name)
 
 
 def _get_file_id(path: Path) -> tuple[int, int] | None:

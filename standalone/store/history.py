@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 
 from standalone.store.errors import VersionTooOldError
 from standalone.store.record import Event
@@ -48,21 +48,9 @@ class EventHistory:
 
     def since(self, version: int) -> list[Event]:
         """Return the events after `version`, oldest first. Raises VersionTooOldError if any were evicted."""
-        newest_first = list(self.reversed_since(version))
-        newest_first.reverse()
-        return newest_first
-
-    def reversed_since(self, version: int) -> Iterator[Event]:
-        """Iterate over the events after `version`, newest first. Raises VersionTooOldError before iteration starts."""
         if version < self.compacted_version:
             raise VersionTooOldError(version, self.compacted_version)
-        return self._newest_first(version)
-
-    def _newest_first(self, version: int) -> Iterator[Event]:
-        for event in reversed(self._events):
-            if event.version <= version:
-                return
-            yield event
+        return list(takewhile(lambda event: event.version > version, reversed(self._events)))[::-1]
 
 
 MAX_QUEUED_EVENTS = 10_000
@@ -76,14 +64,14 @@ class Subscription:
         self.namespace = namespace
         self._queue: deque[Event] = deque()
         self._bytes = 0
-        self._closed = False
+        self.closed = False
         self._waiter: asyncio.Future[None] | None = None
 
     def offer(self, event: Event) -> None:
         """Queue the event if its namespace matches. Close the subscription if the queue is full."""
         if self.namespace and event.record.key.namespace != self.namespace:
             return
-        if self._closed:
+        if self.closed:
             return
         self._bytes += event.size_bytes
         if len(self._queue) >= MAX_QUEUED_EVENTS or (self._bytes > MAX_QUEUED_BYTES and self._queue):
@@ -94,17 +82,13 @@ class Subscription:
 
     def close(self) -> None:
         """Close the subscription and discard queued events."""
-        self._closed = True
+        self.closed = True
         self._queue.clear()
         self._wake()
 
-    @property
-    def closed(self) -> bool:
-        return self._closed
-
     async def next_batch(self, timeout_s: float) -> list[Event]:
         """Wait for and return all queued events. Return an empty list on timeout or close."""
-        if not self._queue and not self._closed:
+        if not self._queue and not self.closed:
             self._waiter = asyncio.get_running_loop().create_future()
             await asyncio.wait([self._waiter], timeout=timeout_s)
             self._waiter = None

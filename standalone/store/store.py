@@ -13,6 +13,7 @@ from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from weakref import WeakValueDictionary
 
 import structlog
 
@@ -21,29 +22,6 @@ from standalone.store.database import Committer, Database, StoredState
 from standalone.store.errors import CommitError, ObjectTooLargeError
 from standalone.store.history import DEFAULT_LIMITS, EventHistory, StoreLimits, Subscription
 from standalone.store.record import Event, EventType, Key, Record, encode_at
-
-
-class KeyLocks:
-    """Per-key locks, created on demand and discarded when unused."""
-
-    def __init__(self) -> None:
-        self._locks: dict[Key, tuple[asyncio.Lock, int]] = {}
-
-    @asynccontextmanager
-    async def acquire(self, key: Key) -> AsyncIterator[None]:
-        """Hold the key's lock for the duration of the block."""
-        lock, users = self._locks.get(key, (None, 0))
-        lock = lock or asyncio.Lock()
-        self._locks[key] = (lock, users + 1)
-        try:
-            async with lock:
-                yield
-        finally:
-            _, users = self._locks[key]
-            if users == 1:
-                del self._locks[key]
-            else:
-                self._locks[key] = (lock, users - 1)
 
 
 @dataclass(slots=True)
@@ -128,7 +106,7 @@ class Store:
         self._limits = limits
         self._tables: defaultdict[tuple[str, str], ResourceTable] = defaultdict(ResourceTable)
         self._dependents: defaultdict[str, set[Key]] = defaultdict(set)
-        self._locks = KeyLocks()
+        self._locks: WeakValueDictionary[Key, asyncio.Lock] = WeakValueDictionary()  # Unused locks are discarded.
         self._listeners: list[Listener] = []
         self._subscriptions: defaultdict[tuple[str, str], list[Subscription]] = defaultdict(list)
         self._pending_commits: dict[int, asyncio.Future[Record]] = {}
@@ -182,21 +160,19 @@ class Store:
     ) -> list[Record]:
         """Return the records as of `version`. Raises VersionTooOldError if that version has been compacted."""
         previous_records: dict[Key, Record | None] = {}
-        for event in self._history.reversed_since(version):
+        for event in reversed(self._history.since(version)):
             key = event.record.key
             if (key.group, key.plural) == (group, plural) and key[2:] > after and namespace in ("", key.namespace):
                 previous_records[key] = event.previous
         records = [
             record for record in self.records(group, plural, namespace, after) if record.key not in previous_records
         ]
-        records += [
-            record for _, record in sorted(previous_records.items(), key=lambda entry: entry[0]) if record is not None
-        ]
-        records.sort(key=lambda record: record.key)  # Linear time: the list consists of two sorted runs.
+        records += filter(None, previous_records.values())
+        records.sort(key=lambda record: record.key)
         return records
 
     def list_namespace(self, namespace: str) -> Iterator[Record]:
-        """Yield the records of all kinds in a namespace."""
+        """Yield the records of all kinds in a namespace. An empty `namespace` selects all."""
         for table in self._tables.values():
             yield from table.list(namespace)
 
@@ -208,10 +184,6 @@ class Store:
         found = (self.get(key) for key in sorted(self._dependents.get(uid, ())))
         return [record for record in found if record is not None]
 
-    def all(self) -> Iterator[Record]:
-        for table in self._tables.values():
-            yield from table.list("")
-
     def size(self, group: str, plural: str) -> int:
         return len(self._tables[group, plural])
 
@@ -220,7 +192,7 @@ class Store:
     @asynccontextmanager
     async def locked(self, key: Key) -> AsyncIterator[Record | None]:
         """Lock `key` for a read-modify-write and yield its current record."""
-        async with self._locks.acquire(key):
+        async with self._locks.setdefault(key, asyncio.Lock()):
             yield self.get(key)
 
     async def put(self, key: Key, obj: dict[str, Any]) -> Record:

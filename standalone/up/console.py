@@ -55,7 +55,7 @@ class UpConsole:
         for address in dns:
             self._print_line(f"  DNS         {address} (UDP and TCP)")
         self._print_line(f"  kubeconfig  {kubeconfig}")
-        self._print_apply_result(len(applied), problems)
+        self.print_apply_result(len(applied), problems)
 
     def print_examples(self, dns: Address, kubeconfig: Path, sample: SampleQuery | None, *, has_zones: bool) -> None:
         """Print commands that work as they are in another terminal."""
@@ -68,10 +68,6 @@ class UpConsole:
             self._print_line(f"  dig @{dns.host} -p {dns.port} nas.home.example A")
         self._print_line("Stop with Ctrl-C.")
 
-    def print_reapplied(self, applied: int, problems: Sequence[ApplyFailure]) -> None:
-        """Print the result of applying changed manifest files."""
-        self._print_apply_result(applied, problems)
-
     def print_pruning(self, messages: Sequence[str]) -> None:
         for message in messages:
             self._print_line(f"  {message}")
@@ -79,7 +75,7 @@ class UpConsole:
     def print_stopping(self) -> None:
         self._print_line("Stopping.")
 
-    def _print_apply_result(self, count: int, problems: Sequence[ApplyFailure]) -> None:
+    def print_apply_result(self, count: int, problems: Sequence[ApplyFailure]) -> None:
         if count:
             self._print_line(f"  applied     {pluralize(count, 'manifest')}")
         for problem in problems[:MAX_DISPLAYED_FAILURES]:

@@ -124,7 +124,7 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         has_zones = bool((await client.list(ZONES)).items)
         console.print_examples(name_server.addresses[0], config.kubeconfig, sample, has_zones=has_zones)
         await stack.enter_async_context(
-            _run_in_background(source.watch(console.print_reapplied, console.print_pruning))
+            _run_in_background(source.watch(console.print_apply_result, console.print_pruning))
         )
         on_failure.pop_all()
         yield name_server

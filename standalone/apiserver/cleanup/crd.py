@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from kube.client import PropagationPolicy
 from kube.ratelimit import map_concurrently
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import (
@@ -12,7 +13,6 @@ from standalone.apiserver.cleanup.workers import (
     delete_record,
 )
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.delete import PropagationPolicy
 from standalone.apiserver.kinds.crd import CRD_FINALIZER
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, has_condition
 from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from enum import Enum, auto
 from typing import Any
 
+from kube.client import PropagationPolicy
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import (
     RETRYABLE_ERRORS,
@@ -17,11 +18,7 @@ from standalone.apiserver.cleanup.workers import (
     resolve_target,
 )
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.delete import (
-    FOREGROUND_FINALIZER,
-    ORPHAN_FINALIZER,
-    PropagationPolicy,
-)
+from standalone.apiserver.delete import FOREGROUND_FINALIZER, ORPHAN_FINALIZER
 from standalone.apiserver.request import GARBAGE_COLLECTOR, WriteOptions
 from standalone.apiserver.write import update_object
 from standalone.resource import JsonObject
@@ -49,7 +46,7 @@ class GarbageCollector:
 
     def start(self) -> None:
         """Enqueue all owned or terminating objects, to resume work interrupted by a restart."""
-        for record in self._api.store.all():
+        for record in self._api.store.list_namespace(""):
             if record.owner_uids or record.terminating:
                 self._queue.add(record.key)
 

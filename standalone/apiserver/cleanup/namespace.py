@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from kube.client import PropagationPolicy
 from kube.ratelimit import map_concurrently
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import (
@@ -14,7 +15,6 @@ from standalone.apiserver.cleanup.workers import (
     resolve_target,
 )
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.delete import PropagationPolicy
 from standalone.apiserver.kinds.core import NAMESPACE_FINALIZER
 from standalone.apiserver.kinds.crd import build_condition
 from standalone.apiserver.kinds.resources import NAMESPACE

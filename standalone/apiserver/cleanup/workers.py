@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Awaitable
 
+from kube.client import PropagationPolicy
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.delete import DeleteOptions, PropagationPolicy, delete
+from standalone.apiserver.delete import DeleteOptions, delete
 from standalone.apiserver.request import RequestTarget, UserInfo
 from standalone.status import ApiError
 from standalone.store.errors import StoreError

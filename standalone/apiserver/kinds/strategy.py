@@ -21,28 +21,16 @@ class WriteRequest:
     subresource: str = ""
 
 
-def _default_prepare(request: WriteRequest) -> None:
-    del request
-
-
-def _default_validate(request: WriteRequest) -> list[FieldError]:
-    del request
-    return []
-
-
 @dataclass(frozen=True, slots=True)
 class Strategy:
     """The kind-specific behaviour of writes."""
 
-    prepare: Callable[[WriteRequest], None] = _default_prepare
+    prepare: Callable[[WriteRequest], None] = lambda _: None
     """Sets defaults on `request.obj`. It may replace top-level fields but must not mutate their values."""
-    validate: Callable[[WriteRequest], list[FieldError]] = _default_validate
+    validate: Callable[[WriteRequest], list[FieldError]] = lambda _: []
     """Runs validation that the schema cannot express."""
-    unconditional_update: bool = True
-    """Whether a PUT may omit the resourceVersion."""
     protected_names: frozenset[str] = frozenset()
     """The names of objects that may not be deleted."""
 
 
 DEFAULT_STRATEGY = Strategy()
-CUSTOM_RESOURCE_STRATEGY = Strategy(unconditional_update=False)

@@ -2,21 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from standalone.fields.fieldset import (
-    FieldSet,
-    contains,
-    difference,
-    has_path,
-    intersection,
-    iter_paths,
-    recursive_difference,
-    union,
-)
+from standalone.fields.fieldset import FieldSet, contains, difference, has_path, intersection, iter_paths, union
 
 PATHS = st.sets(st.lists(st.sampled_from(["f:a", "f:b", 'v:"c"']), min_size=1, max_size=3).map(tuple), max_size=6)
 
@@ -56,7 +48,7 @@ def test_difference_matches_python_set(one: Any, two: Any) -> None:
 @given(PATHS, PATHS)
 def test_recursive_difference_removes_descendants(one: Any, two: Any) -> None:
     kept = {path for path in one if not any(path[: len(other)] == other for other in two)}
-    assert recursive_difference(trie(one), trie(two)) == trie(kept)
+    assert difference(trie(one), trie(two), recursive=True) == trie(kept)
 
 
 @given(PATHS, PATHS)
@@ -72,7 +64,7 @@ def test_contains_matches_python_subset(one: Any, two: Any) -> None:
 @given(PATHS, PATHS)
 def test_set_operations_do_not_mutate_inputs(one: Any, two: Any) -> None:
     left, right = trie(one), trie(two)
-    for operation in (union, difference, recursive_difference, intersection, contains):
+    for operation in (union, difference, partial(difference, recursive=True), intersection, contains):
         operation(left, right)
     assert left == trie(one)
     assert right == trie(two)

@@ -54,9 +54,8 @@ def test_table_includes_crd_printer_columns() -> None:
     assert ".status.runs" in made["columnDefinitions"][2]["description"]
 
 
-def test_table_can_omit_column_definitions() -> None:
-    made = build_table(custom(), [{"metadata": {"name": "x"}}], with_columns=False, now=NOW)
-    assert made["columnDefinitions"] == []
+def test_age_is_unknown_without_a_creation_timestamp() -> None:
+    made = build_table(custom(), [{"metadata": {"name": "x"}}], now=NOW)
     assert made["rows"][0]["cells"] == ["x", "<unknown>"]
 
 
