@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import AsyncGenerator, Mapping, Sequence, Set
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -14,9 +15,9 @@ import typer
 
 from cli.api.connection import ConnectionFlags, format_api_error, parse_causes, run_with_client
 from cli.flags import with_option_groups
-from cli.objects.documents import Document, DocumentError, print_document_error, read_documents
 from kube.client import Client
 from kube.discovery import Discovery
+from kube.documents import Document, DocumentError, read_documents
 from kube.errors import (
     BadRequest,
     ConfigError,
@@ -291,3 +292,12 @@ async def _apply(client: Client, documents: list[Document], settings: ApplyOptio
     if rejected:
         typer.echo(f"{rejected:,} of {pluralize(applied + rejected, 'manifest')} rejected", err=True)
     return int(rejected > 0)
+
+
+def print_document_error(error: DocumentError) -> None:
+    """Print to standard error, flushing standard output first to preserve the order."""
+    sys.stdout.flush()
+    suffix = f", {error.display_name}" if error.display_name else ""
+    typer.echo(
+        "\n".join([f"rejected: {error.location}{suffix}", *(f"  {message}" for message in error.messages)]), err=True
+    )

@@ -23,9 +23,10 @@ from cli.api.connection import (
 )
 from cli.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
 from cli.flags import parse_duration, with_option_groups
-from cli.objects.documents import Document, print_document_error, read_documents
+from cli.objects.apply import print_document_error
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
 from kube.client import Client, PropagationPolicy
+from kube.documents import Document, read_documents
 from kube.errors import KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey
 

@@ -12,7 +12,6 @@ import typer
 from cli.api.connection import CommandError, ConnectionFlags, run_with_client
 from cli.flags import print_data, with_option_groups
 from cli.objects.apply import ApplyOptions, FilenamesOption
-from cli.objects.documents import Document, DocumentError, read_documents
 from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
 from cli.plan.report import PlanReport, Rejection
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
@@ -20,6 +19,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.core.zoneunit.dry_run import make_plan
 from kube.client import Client
 from kube.discovery import Discovery
+from kube.documents import Document, DocumentError, read_documents
 from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from kube.timestamp import format_now

@@ -14,7 +14,6 @@ from typing import Any, Final
 
 from cli.api.connection import format_api_error
 from cli.objects.apply import FIELD_MANAGER, ApplyOptions, format_object_name
-from cli.objects.documents import Document, DocumentError
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import parse_record_set
@@ -30,6 +29,7 @@ from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.webhook.handler import API_VERSION, KIND, AdmissionHandlers, AdmissionHook, Operation
 from controllers.core.zoneunit.dry_run import ClusterState, FieldChange, diff_fields
 from controllers.manifests import definitions
+from kube.documents import Document, DocumentError
 from kube.errors import Conflict, StatusCause
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from standalone.apiserver.metadata.object_meta import update_generation

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from cli.objects.documents import DocumentError
 from cli.plan.dry_run import AdmittedManifest, IgnoredManifest
 from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
@@ -23,6 +22,7 @@ from controllers.core.zoneunit.dry_run import (
     WithdrawalPlan,
     ZoneDiff,
 )
+from kube.documents import DocumentError
 from kube.objects import ObjectKey
 from kube.text import format_list
 

@@ -9,8 +9,7 @@ import typer
 from cli.api.conditions import ConditionGoal
 from cli.api.connection import CommandError
 from cli.api.discovery import ResourceMapper, parse_resource_args
-from cli.objects.apply import ApplyOptions, apply_documents
-from cli.objects.documents import Document, DocumentError, print_document_error
+from cli.objects.apply import ApplyOptions, apply_documents, print_document_error
 from cli.objects.wait import print_unmet, resolve_objects, wait_until
 from cli.verify import VerifyRequest, verify_zone
 from cli.zone.builder import Manifest
@@ -20,6 +19,7 @@ from controllers.probe.address import parse_server
 from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
+from kube.documents import Document, DocumentError
 from kube.errors import NotFound
 from zonemodel.name import APEX, owner_fqdn
 

@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import re
-import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from enum import StrEnum
-from pathlib import Path
 from typing import Any, Final
 
 import orjson
 import yaml
 
-from kube.text import describe_type
+from kube.documents import DocumentError, parse_sources
 
 Manifest = dict[str, Any]
 
-STDIN: Final = "-"
-SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 _LINE_WIDTH: Final = 2**20
 """Disables line folding, which makes TXT values hard to read and search."""
 
@@ -45,60 +41,14 @@ def dump_yaml(documents: Sequence[object]) -> str:
 
 def load_manifests(sources: Iterable[str]) -> list[Manifest]:
     """Load manifests from files, directories or standard input (`-`). Raises ManifestError."""
-    return [manifest for source in sources for name, text in _read_source(source) for manifest in _parse(text, name)]
-
-
-def _read_source(source: str) -> Iterator[tuple[str, str]]:
-    if source == STDIN:
-        yield "standard input", sys.stdin.read()
-        return
-    path = Path(source)
-    try:
-        files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
-        for file in files:
-            yield str(file), file.read_text(encoding="utf-8")
-    except OSError as error:
-        raise ManifestError(f"cannot read {error.filename or source}: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise ManifestError(f"cannot read {source}: invalid UTF-8 at byte {error.start}") from error
-
-
-def _parse(text: str, name: str) -> Iterator[Manifest]:
-    for number, document in enumerate(_load_documents(text, name), start=1):
-        if document is not None:
-            location = f"{name}, document {number}"
-            _require_json(document, location)
-            yield from _flatten_lists(document, location)
-
-
-def _load_documents(text: str, name: str) -> list[object]:
-    """Parse JSON or YAML. JSON is tried first because it allows characters that YAML forbids."""
-    try:
-        return [orjson.loads(text)]
-    except orjson.JSONDecodeError:
-        pass
-    try:
-        return list(yaml.load_all(text, Loader=_Loader))
-    except yaml.YAMLError as error:
-        raise ManifestError(f"{name} is neither YAML nor JSON: {' '.join(str(error).split())}") from error
-
-
-def _require_json(document: object, location: str) -> None:
-    try:
-        orjson.dumps(document)
-    except orjson.JSONEncodeError as error:
-        raise ManifestError(f"{location}: cannot be represented in JSON: {error}") from error
-
-
-def _flatten_lists(document: object, location: str) -> Iterator[Manifest]:
-    if not isinstance(document, dict) or not isinstance(document.get("kind"), str):
-        raise ManifestError(f"{location}: must be a Kubernetes manifest, got {describe_type(document)} without a kind")
-    items = document.get("items")
-    if document["kind"].endswith("List") and isinstance(items, list):
-        for item in items:
-            yield from _flatten_lists(item, location)
-    else:
-        yield document
+    manifests = []
+    for each in parse_sources(sources, allow_empty=True):
+        if isinstance(each, DocumentError):
+            raise ManifestError(str(each))
+        if not isinstance(each.content.get("kind"), str):
+            raise ManifestError(f"{each.location}: must be a Kubernetes manifest, got a mapping without a kind")
+        manifests.append(each.content)
+    return manifests
 
 
 class _Dumper(yaml.CSafeDumper):
@@ -119,16 +69,6 @@ def _represent_text(dumper: yaml.CSafeDumper, text: str) -> yaml.ScalarNode:
 
 
 _Dumper.add_representer(str, _represent_text)
-
-
-class _Loader(yaml.CSafeLoader):
-    """A YAML loader that keeps timestamps as strings, as Kubernetes does."""
-
-
-_Loader.yaml_implicit_resolvers = {
-    first: [(tag, pattern) for tag, pattern in resolvers if tag != "tag:yaml.org,2002:timestamp"]
-    for first, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
-}
 
 
 def zone_ref_key(record_set: Mapping[str, Any]) -> tuple[str, str]:

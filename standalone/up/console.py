@@ -9,11 +9,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TextIO
 
+from kube.documents import DocumentError
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from server.config import Address
 from standalone.up.instances import selection_flag
-from standalone.up.manifest_source import ApplyFailure, ManifestDocument
+from standalone.up.manifest_source import ManifestDocument
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn
 
 MAX_DISPLAYED_FAILURES: Final = 10
@@ -46,7 +47,7 @@ class UpConsole:
         dns: Sequence[Address],
         kubeconfig: Path,
         applied: Sequence[ManifestDocument],
-        problems: Sequence[ApplyFailure],
+        problems: Sequence[DocumentError],
     ) -> None:
         """Print the listen addresses and apply results."""
         self._print_line("dns-api is up.")
@@ -75,7 +76,7 @@ class UpConsole:
     def print_stopping(self) -> None:
         self._print_line("Stopping.")
 
-    def print_apply_result(self, count: int, problems: Sequence[ApplyFailure]) -> None:
+    def print_apply_result(self, count: int, problems: Sequence[DocumentError]) -> None:
         if count:
             self._print_line(f"  applied     {pluralize(count, 'manifest')}")
         for problem in problems[:MAX_DISPLAYED_FAILURES]:

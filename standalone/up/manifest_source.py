@@ -9,12 +9,11 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final
-
-import yaml
+from typing import Final
 
 from kube.client import Client
 from kube.discovery import Discovery
+from kube.documents import SUFFIXES, Document, DocumentError, parse_file, prepare_for_apply
 from kube.errors import KubeError
 from kube.objects import ObjectMeta
 from standalone.store.errors import DataDirError
@@ -22,37 +21,18 @@ from standalone.up.config import FIELD_MANAGER
 from standalone.up.prune import Pruner
 
 POLL_INTERVAL_S: Final = 1.0
-SUFFIXES: Final = (".yaml", ".yml", ".json")
-APPLY_ORDER: Final = ("CustomResourceDefinition", "Namespace", "Provider", "ZoneClass", "Zone")
 DEFAULT_NAMESPACE: Final = "default"
 
 
 @dataclass(frozen=True, slots=True)
-class ManifestDocument:
-    """A manifest with its file path and 1-based document number."""
+class ManifestDocument(Document):
+    """A manifest and the file that contains it."""
 
     path: Path
-    number: int
-    content: dict[str, Any]
-
-    @property
-    def location(self) -> str:
-        return f"{self.path} (document {self.number})"
-
-
-@dataclass(frozen=True, slots=True)
-class ApplyFailure:
-    """A manifest that could not be applied, and why."""
-
-    location: str
-    message: str
-
-    def __str__(self) -> str:
-        return f"{self.location}: {self.message}"
 
 
 FileVersion = tuple[int, int]
-ResultCallback = Callable[[int, Sequence[ApplyFailure]], None]
+ResultCallback = Callable[[int, Sequence[DocumentError]], None]
 
 
 class ManifestSource:
@@ -68,7 +48,7 @@ class ManifestSource:
         self._failed: set[Path] = set()
         self._terminating: list[ManifestDocument] = []
 
-    async def apply_all(self) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
+    async def apply_all(self) -> tuple[list[ManifestDocument], list[DocumentError]]:
         """Apply all manifests and return the applied documents and the failures."""
         self._seen = self._stat_files()
         return await self._apply_files(list(self._seen))
@@ -118,33 +98,33 @@ class ManifestSource:
                 versions[path] = None
         return versions
 
-    async def _apply_files(self, paths: Sequence[Path]) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
+    async def _apply_files(self, paths: Sequence[Path]) -> tuple[list[ManifestDocument], list[DocumentError]]:
         documents: list[ManifestDocument] = []
-        problems: list[ApplyFailure] = []
+        problems: list[DocumentError] = []
         unchanged = self._seen.keys() - paths
         self._uids = {path: self._uids[path] if path in unchanged else set() for path in self._seen}
         self._terminating = [document for document in self._terminating if document.path in unchanged]
         self._failed.clear()
         for path in paths:
-            try:
-                documents += await asyncio.to_thread(read_manifests, path)
-            except ManifestError as error:
+            found, errors = await asyncio.to_thread(read_manifests, path)
+            documents += found
+            problems += errors
+            if errors:
                 self._failed.add(path)
-                problems.append(ApplyFailure(str(path), str(error)))
         applied, rejected = await self.apply_documents(documents)
         try:
             await self._pruner.save()
         except (OSError, DataDirError) as error:
-            problems.append(ApplyFailure(str(self._pruner.path), str(error)))
+            problems.append(DocumentError(str(self._pruner.path), (str(error),)))
         return applied, problems + rejected
 
     async def apply_documents(
         self, documents: Iterable[ManifestDocument]
-    ) -> tuple[list[ManifestDocument], list[ApplyFailure]]:
+    ) -> tuple[list[ManifestDocument], list[DocumentError]]:
         """Apply documents in dependency order and return the applied documents and the failures."""
         applied: list[ManifestDocument] = []
-        problems: list[ApplyFailure] = []
-        for document in sorted(documents, key=_apply_priority):
+        problems: list[DocumentError] = []
+        for document in sorted(documents, key=lambda each: each.stage):
             problem = await self._apply_document(document)
             if problem is None:
                 applied.append(document)
@@ -152,7 +132,7 @@ class ManifestSource:
                 problems.append(problem)
         return applied, problems
 
-    async def _apply_document(self, document: ManifestDocument) -> ApplyFailure | None:
+    async def _apply_document(self, document: ManifestDocument) -> DocumentError | None:
         content = document.content
         try:
             ref = await self._discovery.resolve_kind(content["apiVersion"], content["kind"])
@@ -161,7 +141,7 @@ class ManifestSource:
             obj = await self._client.apply(ref, content, manager=FIELD_MANAGER, force=True, field_validation="Strict")
         except KubeError as error:
             self._failed.add(document.path)
-            return ApplyFailure(document.location, error.message)
+            return DocumentError(document.location, (error.message,))
         if document.path in self._uids:
             meta = ObjectMeta.parse(obj)
             self._uids[document.path].add(meta.uid)
@@ -169,10 +149,6 @@ class ManifestSource:
             if meta.deleting:
                 self._terminating.append(document)
         return None
-
-
-class ManifestError(ValueError):
-    """A manifest file is unreadable or invalid."""
 
 
 def list_manifest_files(paths: Sequence[Path], exclude: Path) -> list[Path]:
@@ -197,45 +173,7 @@ def list_manifest_files(paths: Sequence[Path], exclude: Path) -> list[Path]:
     return [file for path in paths for file in expand(path, ())]
 
 
-def read_manifests(path: Path) -> list[ManifestDocument]:
-    """Parse a manifest file, expanding List objects into their items. Raises ManifestError."""
-    try:
-        text = path.read_text(encoding="utf-8")
-        contents = list(yaml.safe_load_all(text))
-    except OSError as error:
-        raise ManifestError(f"cannot be read: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise ManifestError(f"invalid UTF-8 at byte {error.start}") from error
-    except yaml.MarkedYAMLError as error:
-        mark = error.problem_mark
-        where = f"line {mark.line + 1}, column {mark.column + 1}: " if mark else ""
-        raise ManifestError(f"invalid YAML: {where}{error.problem}") from error
-    except (yaml.YAMLError, ValueError) as error:
-        raise ManifestError(f"invalid YAML: {error}") from error
-    return [
-        ManifestDocument(path, number, manifest)
-        for number, content in enumerate(contents, 1)
-        if content is not None
-        for manifest in _expand_document(content, number)
-    ]
-
-
-def _expand_document(content: Any, number: int) -> Iterator[dict[str, Any]]:
-    if not isinstance(content, dict):
-        raise ManifestError(f"document {number} must be a mapping, got {type(content).__name__}")
-    if content.get("kind") == "List" and isinstance(content.get("items"), list):
-        for item in content["items"]:
-            yield from _expand_document(item, number)
-        return
-    for field in ("apiVersion", "kind"):
-        if not isinstance(content.get(field), str):
-            raise ManifestError(f"document {number}: {field} is missing")
-    metadata = content.get("metadata")
-    if not isinstance(metadata, dict) or not isinstance(metadata.get("name"), str):
-        raise ManifestError(f"document {number}: metadata.name is missing")
-    yield content
-
-
-def _apply_priority(document: ManifestDocument) -> int:
-    kind = document.content["kind"]
-    return APPLY_ORDER.index(kind) if kind in APPLY_ORDER else len(APPLY_ORDER)
+def read_manifests(path: Path) -> tuple[list[ManifestDocument], list[DocumentError]]:
+    """Return a file's manifests, or only its errors if any of them is malformed."""
+    documents, errors = prepare_for_apply(parse_file(path, allow_empty=True))
+    return [] if errors else [ManifestDocument(each.location, each.content, path) for each in documents], errors

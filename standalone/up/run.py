@@ -192,7 +192,7 @@ async def _start_web_console(stack: AsyncExitStack, config: UpConfig, name_serve
 
 
 def _build_demo_documents() -> list[ManifestDocument]:
-    return [ManifestDocument(Path("--demo"), number, manifest) for number, manifest in enumerate(demo_manifests(), 1)]
+    return [ManifestDocument("--demo", manifest, Path("--demo")) for manifest in demo_manifests()]
 
 
 @asynccontextmanager

@@ -12,7 +12,7 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cli.objects.documents import Document, DocumentError, read_documents
+from kube.documents import Document, DocumentError, read_documents
 
 SMALL = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}}
 PLAIN = st.text(st.characters(codec="utf-8", categories=("L", "N", "P", "S", "Zs")), max_size=30)
@@ -98,6 +98,7 @@ def test_dates_stay_strings_and_merge_keys_are_expanded(tmp_path: Path) -> None:
         ({"metadata": {"generateName": "x"}}, "metadata.name: must be a non-empty string, got None"),
         ({"metadata": {"name": 1}}, "metadata.name: must be a non-empty string, got 1"),
         ({"metadata": {"name": "x", "namespace": 1}}, "metadata.namespace: must be a string, got 1"),
+        ({"data": 2**64}, f"data: {2**64} cannot be represented in JSON; put it in quotes"),
         ({"data": {1: "x"}}, "data: key 1 must be a string; put it in quotes"),
         ({"data": [{"a": float("nan")}]}, "data[0].a: nan cannot be represented in JSON; put it in quotes"),
     ],

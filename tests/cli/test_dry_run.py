@@ -6,11 +6,11 @@ import copy
 from typing import Any
 
 from cli.objects.apply import ApplyOptions
-from cli.objects.documents import Document, DocumentError
 from cli.plan.dry_run import AdmittedManifest, DryRun, Objects
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONES
 from controllers.core.zoneunit.dry_run import FieldChange
 from controllers.providers.hosted.contract import provider_manifest
+from kube.documents import Document, DocumentError
 from kube.objects import ObjectKey
 from tests.cli.manifest import record_set, zone
 

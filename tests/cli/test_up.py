@@ -149,7 +149,7 @@ def test_invalid_manifest_is_reported_and_applied_once_fixed(tmp_path: Path, env
     broken.write_text("a: [1, 2\n", encoding="utf-8")
     with running("--data-dir", str(tmp_path / "d"), "-f", str(manifests), environment=environment) as process:
         message = process.stdout.read_until("not applied")
-        assert f"not applied {broken}: invalid YAML: line 2" in message
+        assert f"not applied {broken} (document 1): invalid YAML: line 2" in message
         assert "fix and save the file" in process.stdout.read_until("fix and save")
         cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
         assert cli.ok("get", "cm", "-o", "name") == "configmap/good\n"

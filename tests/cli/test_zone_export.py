@@ -335,13 +335,13 @@ def test_invalid_domain_or_apex_is_rejected(manifests: list[dict[str, Any]], mes
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("a: [", "standard input is neither YAML nor JSON"),
-        ("- 1", "standard input, document 1: must be a Kubernetes manifest, got a list without a kind"),
+        ("a: [", "standard input (document 1): invalid YAML"),
+        ("- 1", "standard input (document 1): a manifest must be a mapping"),
         (
             "---\n---\nfoo: bar\n",
-            "standard input, document 2: must be a Kubernetes manifest, got a mapping without a kind",
+            "standard input (document 1): must be a Kubernetes manifest, got a mapping without a kind",
         ),
-        ("kind: Zone\n1: x\n", "standard input, document 1: cannot be represented in JSON"),
+        ("kind: Zone\n1: x\n", "standard input (document 1): top level: key 1 must be a string"),
     ],
 )
 def test_malformed_input_is_rejected(text: str, message: str) -> None:
@@ -351,7 +351,9 @@ def test_malformed_input_is_rejected(text: str, message: str) -> None:
 
 
 def test_missing_file_or_source_is_reported(tmp_path: Path) -> None:
-    assert run(tmp_path / "absent").stderr == f"error: cannot read {tmp_path / 'absent'}: No such file or directory\n"
+    assert (
+        run(tmp_path / "absent").stderr == f"error: {tmp_path / 'absent'}: cannot be read: No such file or directory\n"
+    )
     assert "or --zone to read from the API" in " ".join(run().stderr.replace("│", " ").split())
     assert run().exit_code == 2
 

@@ -11,16 +11,11 @@ import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.client import Client
+from kube.documents import DocumentError
 from kube.errors import NotFound
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
-from standalone.up.manifest_source import (
-    ApplyFailure,
-    ManifestError,
-    ManifestSource,
-    list_manifest_files,
-    read_manifests,
-)
+from standalone.up.manifest_source import ManifestSource, list_manifest_files, read_manifests
 from standalone.up.prune import Pruner
 from tests.cli.manifest import PROVIDER, manifest, record_set, to_yaml
 from tests.standalone.insecure import InsecureApiServer
@@ -59,31 +54,41 @@ def test_directory_expands_to_sorted_manifest_files(tmp_path: Path) -> None:
 def test_multi_document_files_and_lists_are_expanded(tmp_path: Path) -> None:
     text = config_map("one") + "---\n# nothing\n---\nkind: List\napiVersion: v1\nitems:\n"
     text += "- {apiVersion: v1, kind: ConfigMap, metadata: {name: two}}\n"
-    found = read_manifests(write(tmp_path / "m.yaml", text))
-    assert [(each.content["metadata"]["name"], each.number) for each in found] == [("one", 1), ("two", 3)]
+    found, _ = read_manifests(write(tmp_path / "m.yaml", text))
+    assert [each.content["metadata"]["name"] for each in found] == ["one", "two"]
+    assert found[1].location.endswith("m.yaml (document 2), item 1")
 
 
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("a: [1, 2", "invalid YAML: line 1"),
-        ("- 1\n- 2\n", "document 1 must be a mapping, got list"),
-        ("kind: ConfigMap\nmetadata: {name: x}\n", "document 1: apiVersion is missing"),
-        ("apiVersion: v1\nmetadata: {name: x}\n", "document 1: kind is missing"),
-        ("apiVersion: v1\nkind: ConfigMap\n", "document 1: metadata.name is missing"),
+        ("a: [1, 2", "invalid YAML: line 2"),
+        ("- 1\n- 2\n", "(document 1): a manifest must be a mapping"),
+        ("a: &a [*a]", "(document 1): invalid YAML"),
+        (config_map("one") + "---\na: 1\na: 2", "(document 2): line 9, column 1: duplicate key"),
+        ("kind: ConfigMap\nmetadata: {name: x}\n", "(document 1): apiVersion: must be"),
+        ("apiVersion: v1\nmetadata: {name: x}\n", "(document 1): kind: must be"),
+        ("apiVersion: v1\nkind: ConfigMap\n", "(document 1): metadata: must be a mapping with a name"),
     ],
 )
 def test_invalid_manifest_error_includes_location(tmp_path: Path, text: str, message: str) -> None:
-    with pytest.raises(ManifestError) as caught:
-        read_manifests(write(tmp_path / "m.yaml", text))
-    assert message in str(caught.value)
+    found, (error,) = read_manifests(write(tmp_path / "m.yaml", text))
+    assert not found
+    assert message in str(error)
 
 
 def test_non_utf8_manifest_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "m.yaml"
     path.write_bytes(b"a: \xff")
-    with pytest.raises(ManifestError, match="invalid UTF-8"):
-        read_manifests(path)
+    assert "invalid UTF-8" in str(read_manifests(path)[1][0])
+
+
+@pytest.mark.parametrize(
+    "prefix", ["\ufeff# comment\n---\n", "null\n---\n", "# a: 1 # note\n" * 60], ids=["bom", "null", "comments"]
+)
+def test_empty_prefix_is_ignored_and_dates_stay_strings(tmp_path: Path, prefix: str) -> None:
+    (found,), _ = read_manifests(write(tmp_path / "m.yaml", prefix + config_map("one") + "  at: 2030-01-01 10:00:00"))
+    assert found.content["data"]["at"] == "2030-01-01 10:00:00"
 
 
 async def test_namespaces_are_applied_before_their_objects(client: Client, tmp_path: Path) -> None:
@@ -102,7 +107,7 @@ async def test_invalid_manifest_does_not_block_others(client: Client, tmp_path: 
     applied, problems = await make_source(client, tmp_path).apply_all()
     assert [each.content["metadata"]["name"] for each in applied] == ["one"]
     assert [problem.location for problem in problems] == [
-        str(tmp_path / "1.yaml"),
+        f"{tmp_path / '1.yaml'} (document 1)",
         f"{tmp_path / '2.yaml'} (document 2)",
         f"{tmp_path / '3.yaml'} (document 1)",
     ]
@@ -113,7 +118,7 @@ async def test_manifest_with_unknown_field_is_rejected(client: Client, tmp_path:
     write(tmp_path / "1.yaml", config_map("one") + "dta: {}\n")
     _, problems = await make_source(client, tmp_path).apply_all()
     assert len(problems) == 1
-    assert "dta" in problems[0].message
+    assert "dta" in problems[0].messages[0]
     with pytest.raises(NotFound):
         await client.get(CONFIG_MAPS, name="one", namespace="default")
 
@@ -125,7 +130,7 @@ async def test_watch_applies_new_and_changed_files(
     write(tmp_path / "1.yaml", config_map("one"))
     source = make_source(client, tmp_path)
     await source.apply_all()
-    reports: asyncio.Queue[tuple[int, Sequence[ApplyFailure]]] = asyncio.Queue()
+    reports: asyncio.Queue[tuple[int, Sequence[DocumentError]]] = asyncio.Queue()
     watcher = asyncio.create_task(
         source.watch(lambda count, problems: reports.put_nowait((count, problems)), lambda _: None)
     )

@@ -10,12 +10,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-import typer
+import orjson
 import yaml
 
-from cli.zone.manifests import STDIN, SUFFIXES
 from kube.text import describe_type
 
+STDIN: Final = "-"
+SUFFIXES: Final = frozenset({".yaml", ".yml", ".json"})
 APPLY_FIRST: Final = ("CustomResourceDefinition", "Namespace")
 APPLY_LAST: Final = (
     "Provider",
@@ -44,7 +45,7 @@ _SERVER_MANAGED_FIELDS: Final = frozenset(
     }
 )
 _SEPARATOR: Final = re.compile(r"^---(?=[ \t\r\n]|\Z)", re.MULTILINE)
-_EMPTY: Final = re.compile(r"\s*(?:(?:#[^\n]*|%[^\n]*|\.\.\.)(?:\s+|\Z))*")
+_EMPTY: Final = re.compile(r"\s*(?:(?:#[^\n]*+|%[^\n]*+|\.\.\.)(?:\s+|\Z))*")
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +66,8 @@ class Document:
     @property
     def display_name(self) -> str:
         """The name used in messages before the kind is resolved."""
-        return f"{self.kind} {self.content['metadata']['name']}"
+        metadata = self.content.get("metadata")
+        return f"{self.content.get('kind')} {metadata.get('name')}" if isinstance(metadata, dict) else ""
 
     @property
     def was_rejected(self) -> bool:
@@ -92,57 +94,73 @@ class DocumentError:
     messages: tuple[str, ...]
     display_name: str = ""
 
+    def __str__(self) -> str:
+        return f"{self.location}: {'; '.join(self.messages)}"
+
 
 def read_documents(sources: Iterable[str]) -> tuple[list[Document], list[DocumentError]]:
-    """Return the valid manifests, with Lists expanded, and the errors for the rest.
+    """Return the valid manifests, with Lists expanded, and the errors for the rest."""
+    return prepare_for_apply(parse_sources(sources, allow_empty=False))
+
+
+def prepare_for_apply(parsed: Iterable[Document | DocumentError]) -> tuple[list[Document], list[DocumentError]]:
+    """Validate manifests and separate them from the errors.
 
     Server-managed metadata is removed, so the output of `dns-api get -o yaml` can be applied to any cluster.
     """
-    found = [each for source in sources for name, text in _read_source(source) for each in _parse_stream(name, text)]
-    return [each for each in found if isinstance(each, Document)], [
-        each for each in found if isinstance(each, DocumentError)
-    ]
+    documents, errors = [], []
+    for each in parsed:
+        if isinstance(each, DocumentError):
+            errors.append(each)
+        elif messages := tuple(_validate_manifest(each.content)):
+            errors.append(DocumentError(each.location, messages, each.display_name))
+        else:
+            for name in _SERVER_MANAGED_FIELDS:
+                each.content["metadata"].pop(name, None)
+            documents.append(each)
+    return documents, errors
 
 
-def _read_source(source: str) -> Iterator[tuple[str, str | DocumentError]]:
-    if source == STDIN:
-        yield "standard input", sys.stdin.read()
-        return
-    path = Path(source)
-    try:
-        files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
-    except OSError as error:
-        yield source, _document_error(source, f"cannot be read: {error.strerror}")
-        return
-    if not files:
-        yield source, _document_error(source, f"contains no manifests: no file ends in {', '.join(sorted(SUFFIXES))}")
-    for file in files:
+def parse_sources(sources: Iterable[str], *, allow_empty: bool) -> Iterator[Document | DocumentError]:
+    """Yield the JSON objects in files, directories or standard input, without checking their fields."""
+    for source in sources:
+        if source == STDIN:
+            yield from _parse_stream("standard input", sys.stdin.read(), allow_empty)
+            continue
+        path = Path(source)
         try:
-            yield str(file), file.read_text(encoding="utf-8")
+            files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
         except OSError as error:
-            yield str(file), _document_error(str(file), f"cannot be read: {error.strerror}")
-        except UnicodeDecodeError as error:
-            yield str(file), _document_error(str(file), f"invalid UTF-8 at byte {error.start}")
+            yield _document_error(source, f"cannot be read: {error.strerror}")
+            continue
+        if not files and not allow_empty:
+            yield _document_error(source, f"contains no manifests: no file ends in {', '.join(sorted(SUFFIXES))}")
+        for file in files:
+            yield from parse_file(file, allow_empty=allow_empty)
 
 
-def _parse_stream(name: str, text: str | DocumentError) -> Iterator[Document | DocumentError]:
-    if isinstance(text, DocumentError):
-        yield text
-        return
-    found = False
-    for number, (line, part) in enumerate(_split_documents(text), start=1):
-        found = True
+def parse_file(file: Path, *, allow_empty: bool) -> Iterator[Document | DocumentError]:
+    try:
+        yield from _parse_stream(str(file), file.read_text(encoding="utf-8-sig"), allow_empty)
+    except OSError as error:
+        yield _document_error(str(file), f"cannot be read: {error.strerror}")
+    except UnicodeDecodeError as error:
+        yield _document_error(str(file), f"invalid UTF-8 at byte {error.start}")
+
+
+def _parse_stream(name: str, text: str, allow_empty: bool) -> Iterator[Document | DocumentError]:
+    parts = list(_split_documents(text))
+    if not parts and not allow_empty:
+        yield _document_error(name, "contains no manifests")
+    for number, (line, part) in enumerate(parts, start=1):
         location = f"{name} (document {number})"
         try:
-            content = _parse(part)
+            if (content := _parse(part)) is not None or not allow_empty:
+                yield from _extract_manifests(content, location)
         except yaml.MarkedYAMLError as error:
             yield _document_error(location, _format_syntax_error(error, part, line))
-        except (yaml.YAMLError, ValueError) as error:
+        except (yaml.YAMLError, ValueError, RecursionError) as error:
             yield _document_error(location, f"invalid YAML: {' '.join(str(error).split())}")
-        else:
-            yield from _extract_manifests(content, location)
-    if not found:
-        yield _document_error(name, "contains no manifests")
 
 
 def _split_documents(text: str) -> Iterator[tuple[int, str]]:
@@ -177,14 +195,8 @@ def _extract_manifests(content: object, location: str) -> Iterator[Document | Do
         for number, item in enumerate(items, start=1):
             yield from _extract_manifests(item, f"{location}, item {number}")
         return
-    errors = tuple(_validate_manifest(content))
-    metadata = content.get("metadata")
-    display_name = ""
-    if isinstance(metadata, dict):
-        display_name = f"{content.get('kind')} {metadata.get('name')}"
-        for name in _SERVER_MANAGED_FIELDS & metadata.keys():
-            del metadata[name]
-    yield DocumentError(location, errors, display_name) if errors else Document(location, content)
+    document, errors = Document(location, content), tuple(_validate_json(content, ""))
+    yield DocumentError(location, errors, document.display_name) if errors else document
 
 
 def _validate_manifest(content: dict[str, Any]) -> Iterator[str]:
@@ -199,7 +211,6 @@ def _validate_manifest(content: dict[str, Any]) -> Iterator[str]:
         yield f"metadata.name: must be a non-empty string, got {metadata.get('name')!r}"
     elif not isinstance(metadata.get("namespace", ""), str):
         yield f"metadata.namespace: must be a string, got {metadata['namespace']!r}"
-    yield from _validate_json(content, "")
 
 
 def _validate_json(value: object, path: str) -> Iterator[str]:
@@ -213,8 +224,15 @@ def _validate_json(value: object, path: str) -> Iterator[str]:
     elif isinstance(value, list):
         for index, inner in enumerate(value):
             yield from _validate_json(inner, f"{path}[{index}]")
-    elif not isinstance(value, str | int | float | None) or value != value:
+    elif not _is_json_scalar(value):
         yield f"{path}: {value!r} cannot be represented in JSON; put it in quotes"
+
+
+def _is_json_scalar(value: object) -> bool:
+    try:
+        return bool(orjson.loads(orjson.dumps(value)) == value)
+    except orjson.JSONEncodeError:
+        return False
 
 
 def _document_error(location: str, message: str) -> DocumentError:
@@ -255,12 +273,3 @@ _Loader.yaml_implicit_resolvers = {
     first: [(tag, pattern) for tag, pattern in resolvers if tag != "tag:yaml.org,2002:timestamp"]
     for first, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
 }
-
-
-def print_document_error(error: DocumentError) -> None:
-    """Print to standard error, flushing standard output first to preserve the order."""
-    sys.stdout.flush()
-    suffix = f", {error.display_name}" if error.display_name else ""
-    typer.echo(
-        "\n".join([f"rejected: {error.location}{suffix}", *(f"  {message}" for message in error.messages)]), err=True
-    )
