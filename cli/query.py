@@ -29,6 +29,7 @@ from cli.dns_client import (
     send_query,
 )
 from cli.flags import with_option_groups
+from kube.text import pluralize
 
 _COMPARED_FLAGS = dns.flags.AA | dns.flags.TC
 
@@ -186,8 +187,6 @@ def _compare_servers(
             different += 1
             typer.echo("\n".join([f"{question}", *diff]))
     same = len(questions) - different
-    typer.echo(
-        f"{len(questions):,} {'question' if len(questions) == 1 else 'questions'}: {same:,} same, {different:,} different"
-    )
+    typer.echo(f"{pluralize(len(questions), 'question')}: {same:,} same, {different:,} different")
     if different:
         raise typer.Exit(1)

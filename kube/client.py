@@ -149,7 +149,16 @@ class PropagationPolicy(StrEnum):
     ORPHAN = "Orphan"
 
 
-class PatchOptions(TypedDict, total=False):
+class ListOptions(TypedDict, total=False):
+    namespace: str
+    label_selector: str | None
+    field_selector: str | None
+    limit: int
+
+
+class WriteOptions(TypedDict, total=False):
+    """The keyword arguments of `_write`, which all create, update and patch methods accept."""
+
     subresource: str | None
     dry_run: bool
     field_manager: str | None
@@ -225,21 +234,11 @@ class Client:
         """Get an object. Raises NotFound."""
         return await self._send("GET", ref.path(namespace, name, subresource), {})
 
-    async def list(
-        self,
-        ref: ResourceRef,
-        *,
-        namespace: str = "",
-        label_selector: str | None = None,
-        field_selector: str | None = None,
-        limit: int = 500,
-    ) -> ObjectList:
+    async def list(self, ref: ResourceRef, **options: Unpack[ListOptions]) -> ObjectList:
         """List all objects in pages of `limit`. Raises Gone if the continue token expires."""
         items: list[dict[str, Any]] = []
         version = ""
-        async for page in self.list_pages(
-            ref, namespace=namespace, label_selector=label_selector, field_selector=field_selector, limit=limit
-        ):
+        async for page in self.list_pages(ref, **options):
             items += page.items
             version = page.resource_version
         return ObjectList(items, version)
@@ -278,43 +277,15 @@ class Client:
         query = _build_query(labelSelector=label_selector, fieldSelector=field_selector)
         return await self._send("GET", ref.path(namespace, name), query, accept=_TABLE)
 
-    async def create(
-        self,
-        ref: ResourceRef,
-        obj: Manifest,
-        *,
-        namespace: str | None = None,
-        subresource: str | None = None,
-        dry_run: bool = False,
-        field_manager: str | None = None,
-        field_validation: str | None = None,
-    ) -> dict[str, Any]:
-        """Create an object. Raises AlreadyExists, Invalid, Forbidden or TooLarge, or NotFound for a missing
-        namespace.
-        """
+    async def create(self, ref: ResourceRef, obj: Manifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
+        """Create an object. Raises AlreadyExists, Invalid, Forbidden or TooLarge, or NotFound for a missing namespace."""
         metadata = obj["metadata"]
-        target_namespace = metadata.get("namespace") or "" if namespace is None else namespace
-        name = metadata["name"] if subresource else ""
-        path = ref.path(target_namespace, name, subresource)
-        return await self._send(
-            "POST", path, self._build_write_query(dry_run, field_manager, field_validation), obj, _JSON
-        )
+        name = metadata["name"] if options.get("subresource") else ""
+        return await self._write("POST", _JSON, ref, obj, metadata.get("namespace") or "", name, **options)
 
-    async def update(
-        self,
-        ref: ResourceRef,
-        obj: Manifest,
-        *,
-        subresource: str | None = None,
-        dry_run: bool = False,
-        field_manager: str | None = None,
-        field_validation: str | None = None,
-    ) -> dict[str, Any]:
+    async def update(self, ref: ResourceRef, obj: Manifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
         """Replace an object. Raises NotFound, or Conflict if `metadata.resourceVersion` is stale."""
-        path = ref.path(*ObjectKey.parse(obj), subresource)
-        return await self._send(
-            "PUT", path, self._build_write_query(dry_run, field_manager, field_validation), obj, _JSON
-        )
+        return await self._write("PUT", _JSON, ref, obj, *ObjectKey.parse(obj), **options)
 
     async def patch_json(
         self,
@@ -323,16 +294,16 @@ class Client:
         *,
         name: str,
         namespace: str = "",
-        **options: Unpack[PatchOptions],
+        **options: Unpack[WriteOptions],
     ) -> dict[str, Any]:
         """Apply a JSON Patch (RFC 6902). Raises Invalid if a `test` operation fails."""
-        return await self._patch(_JSON_PATCH, ref, ops, namespace, name, **options)
+        return await self._write("PATCH", _JSON_PATCH, ref, ops, namespace, name, **options)
 
     async def patch_merge(
-        self, ref: ResourceRef, patch: Manifest, *, name: str, namespace: str = "", **options: Unpack[PatchOptions]
+        self, ref: ResourceRef, patch: Manifest, *, name: str, namespace: str = "", **options: Unpack[WriteOptions]
     ) -> dict[str, Any]:
         """Apply a JSON Merge Patch (RFC 7386). Raises Conflict if it contains a stale resourceVersion."""
-        return await self._patch(_MERGE_PATCH, ref, patch, namespace, name, **options)
+        return await self._write("PATCH", _MERGE_PATCH, ref, patch, namespace, name, **options)
 
     async def apply(
         self,
@@ -424,8 +395,9 @@ class Client:
                 for line in splitter.feed(chunk):
                     yield parse_watch_event(line)
 
-    async def _patch(
+    async def _write(
         self,
+        method: str,
         media_type: str,
         ref: ResourceRef,
         body: object,
@@ -438,7 +410,7 @@ class Client:
         field_validation: str | None = None,
     ) -> dict[str, Any]:
         query = self._build_write_query(dry_run, field_manager, field_validation)
-        return await self._send("PATCH", ref.path(namespace, name, subresource), query, body, media_type)
+        return await self._send(method, ref.path(namespace, name, subresource), query, body, media_type)
 
     def _build_write_query(
         self, dry_run: bool, field_manager: str | None, field_validation: str | None

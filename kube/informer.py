@@ -183,7 +183,6 @@ class Informer(Generic[T]):
         ref: ResourceRef,
         decode: Callable[[Mapping[str, Any]], T],
         *,
-        key: Callable[[Mapping[str, Any]], ObjectKey] = ObjectKey.parse,
         namespace: str | None = None,
         label_selector: str | None = None,
         field_selector: str | None = None,
@@ -211,7 +210,6 @@ class Informer(Generic[T]):
         self._ref = ref
         self._next_versions = cycle((*other_versions, ref.version))
         self._decode = decode
-        self._key = key
         self._list_options: dict[str, Any] = {
             "namespace": namespace or "",
             "label_selector": label_selector,
@@ -467,7 +465,7 @@ class Informer(Generic[T]):
 
     def _identify(self, obj: Mapping[str, Any]) -> tuple[ObjectKey, ObjectVersion]:
         try:
-            return self._key(obj), ObjectVersion.parse(obj)
+            return ObjectKey.parse(obj), ObjectVersion.parse(obj)
         except (ValueError, LookupError, TypeError, AttributeError) as error:
             raise Unavailable(f"{self._resource}: received an object with invalid metadata: {error}") from error
 

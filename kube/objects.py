@@ -165,6 +165,12 @@ class ObjectReference:
         return {name: value for name, value in fields.items() if value}
 
 
+def has_condition(obj: Mapping[str, Any], condition_type: str) -> bool:
+    """Return whether the object has the given condition with status True."""
+    conditions = (obj.get("status") or {}).get("conditions") or ()  # kube-apiserver initially returns null for a CRD.
+    return any(item["type"] == condition_type and item["status"] == "True" for item in conditions)
+
+
 def _require_metadata(obj: Mapping[str, Any]) -> Mapping[str, Any]:
     metadata = obj.get("metadata")
     if not isinstance(metadata, Mapping):

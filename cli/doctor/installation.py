@@ -22,7 +22,7 @@ from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import Forbidden, Invalid, KubeError, NotFound, ResourceNotServed
 from kube.leader_election import LEASES
-from kube.objects import ResourceRef
+from kube.objects import ResourceRef, has_condition
 from kube.text import pluralize
 
 WEBHOOK_CONFIGURATIONS: Final = ResourceRef(
@@ -203,7 +203,7 @@ async def check_crds(client: Client) -> AsyncIterator[Finding]:
         found = listed.get(name)
         if found is None:
             yield failed("definitions", name, "CRD is not installed", INSTALL_HINT)
-        elif not _is_established(found):
+        elif not has_condition(found, "Established"):
             yield failed("definitions", name, "CRD is not Established", f"kubectl describe crd {name}")
         elif missing := _served_versions(expected) - _served_versions(found):
             yield failed("definitions", name, f"CRD does not serve {', '.join(sorted(missing))}", INSTALL_HINT)
@@ -281,11 +281,6 @@ _INVALID_ZONE_SPEC: Final = {
     "zoneClassRef": {"name": PROBE_NAME},
     "provider": {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"},
 }
-
-
-def _is_established(definition: Mapping[str, Any]) -> bool:
-    conditions = (definition.get("status") or {}).get("conditions") or ()
-    return any((condition["type"], condition["status"]) == ("Established", "True") for condition in conditions)
 
 
 def _served_versions(definition: Mapping[str, Any]) -> set[str]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -19,6 +18,7 @@ from controllers.runtime.rbac import Permission
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ResourceRef
+from kube.ratelimit import map_concurrently
 
 DEPLOYMENTS: Final = ResourceRef("apps", "v1", "deployments", "Deployment")
 _GROUP: Final = "authorization.k8s.io"
@@ -150,17 +150,15 @@ def _groups(namespace: str) -> list[str]:
 async def _find_missing_rules(
     client: Client, review: ResourceRef, principal: Mapping[str, Any], required: Iterable[Permission]
 ) -> list[Permission]:
-    semaphore = asyncio.Semaphore(MAX_CONCURRENT_REVIEWS)
 
     async def is_allowed(rule: Permission) -> bool:
         spec = {**principal, "resourceAttributes": _resource_attributes(rule)}
         body = {"apiVersion": review.api_version, "kind": review.kind, "metadata": {}, "spec": spec}
-        async with semaphore:
-            answer = await client.create(review, body)
+        answer = await client.create(review, body)
         return bool(answer["status"].get("allowed"))
 
     rules = sorted(required)
-    answers = await asyncio.gather(*(is_allowed(each) for each in rules))
+    answers = await map_concurrently(is_allowed, rules, MAX_CONCURRENT_REVIEWS)
     return [rule for rule, allowed in zip(rules, answers, strict=True) if not allowed]
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence, Set
 from datetime import datetime, timedelta
+from functools import partial
 from typing import Any, Final
 
 import dns.asyncquery
@@ -27,6 +27,7 @@ from controllers.probe.round import Server
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
+from kube.ratelimit import map_concurrently
 from kube.text import pluralize
 from kube.timestamp import utc_now
 from zonemodel.hosted_zone import GROUP as HOSTED
@@ -124,13 +125,7 @@ async def check_delegations(client: Client) -> AsyncIterator[Finding]:
     """Check that each Zone is delegated to its `status.nameServers`."""
     resolver = DelegationResolver(NetworkDnsClient(), system_resolvers(), TIMEOUT_S)
     zones = [each for each in (await client.list(ZONES)).items if (each.get("status") or {}).get("nameServers")]
-    semaphore = asyncio.Semaphore(8)
-
-    async def check_one(zone: Object) -> Finding:
-        async with semaphore:
-            return await _check_delegation(resolver, zone)
-
-    for found in await asyncio.gather(*(check_one(each) for each in zones)):
+    for found in await map_concurrently(partial(_check_delegation, resolver), zones, 8):
         yield found
 
 

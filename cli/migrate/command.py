@@ -81,13 +81,8 @@ _HELP: Final = (
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="migrate", help="Migrate records from another DNS controller.", no_args_is_help=True)
-    commands.callback()(_group)
     commands.command("external-dns", help=_HELP)(external_dns_command)
     app.add_typer(commands)
-
-
-def _group() -> None:
-    """Prevent Typer from collapsing a group that has only one command."""
 
 
 def external_dns_command(

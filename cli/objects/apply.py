@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import AsyncGenerator, Mapping, Sequence, Set
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from itertools import groupby
 from operator import attrgetter
@@ -51,6 +51,16 @@ class ApplyOptions:
     dry_run: bool = False
     force: bool = False
 
+    def resolve_namespace(self, ref: ResourceRef, metadata: dict[str, Any]) -> str | None:
+        """Default the namespace in place. Return an error message if the manifest's own is not allowed."""
+        if not ref.namespaced:
+            found = metadata.pop("namespace", None)
+            return f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped" if found else None
+        found = metadata["namespace"] = metadata.get("namespace") or self.namespace
+        if self.enforce_namespace and found != self.namespace:
+            return f"metadata.namespace: must match --namespace {self.namespace!r}, got {found!r}"
+        return None
+
 
 @dataclass(frozen=True, slots=True)
 class ApplyResult:
@@ -58,17 +68,6 @@ class ApplyResult:
 
     display_name: str
     verb: str
-
-
-@dataclass(frozen=True, slots=True)
-class ApplyItem:
-    document: Document
-    ref: ResourceRef
-    key: ObjectKey
-
-    @property
-    def display_name(self) -> str:
-        return format_object_name(self.ref, self.key.name)
 
 
 def format_object_name(ref: ResourceRef, name: str) -> str:
@@ -85,18 +84,17 @@ async def apply_documents(
     Raises KubeError if the server is unreachable or authentication fails.
     """
     applier = _Applier(client, settings)
+    semaphore = asyncio.Semaphore(MAX_CONCURRENT_APPLIES)
+
+    async def apply_one(document: Document) -> ApplyResult | DocumentError:
+        async with semaphore:
+            return await applier.apply(document)
+
     order = attrgetter("stage", "was_rejected")
     for (_, was_rejected), stage in groupby(sorted(documents, key=order), key=order):
         if was_rejected and not settings.dry_run:
             # The oldest object wins a conflict, so the previous winners must have earlier creation timestamps.
             await asyncio.sleep(TIMESTAMP_RESOLUTION_S)
-        semaphore = asyncio.Semaphore(MAX_CONCURRENT_APPLIES)
-
-        async def apply_one(
-            document: Document, semaphore: asyncio.Semaphore = semaphore
-        ) -> ApplyResult | DocumentError:
-            async with semaphore:
-                return await applier.apply(document)
 
         tasks = [asyncio.create_task(apply_one(document)) for document in stage]
         try:
@@ -118,76 +116,49 @@ class _Applier:
 
     async def apply(self, document: Document) -> ApplyResult | DocumentError:
         try:
-            item = await self._identify(document)
-            if isinstance(item, DocumentError):
-                return item
-            return await self._apply(item)
+            ref = await self._resolve_resource(document)
+            if message := self._settings.resolve_namespace(ref, document.content["metadata"]) or self._check_duplicate(
+                ref, document
+            ):
+                return DocumentError(document.location, (message,), document.display_name)
+            return await self._apply(ref, document)
         except KubeError as error:
             _raise_if_fatal(error)
             return DocumentError(document.location, tuple(format_api_error(error)), document.display_name)
 
-    async def _identify(self, document: Document) -> ApplyItem | DocumentError:
-        """Resolve a manifest's resource and key, rejecting duplicates."""
-        ref = await self._resolve_resource(document)
-        metadata = document.content["metadata"]
-        if not ref.namespaced and metadata.pop("namespace", None):
-            return DocumentError(
-                document.location,
-                (f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped",),
-                document.display_name,
-            )
-        if ref.namespaced:
-            found = metadata["namespace"] = metadata.get("namespace") or self._settings.namespace
-            if self._settings.enforce_namespace and found != self._settings.namespace:
-                message = f"metadata.namespace: must match --namespace {self._settings.namespace!r}, got {found!r}"
-                return DocumentError(document.location, (message,), document.display_name)
-        key = ObjectKey.parse(document.content)
-        first = self._locations.setdefault((ref, key), document.location)
-        if first != document.location:
-            return DocumentError(
-                document.location, (f"defines the same object as {first}; remove one of them",), document.display_name
-            )
-        return ApplyItem(document, ref, key)
+    def _check_duplicate(self, ref: ResourceRef, document: Document) -> str | None:
+        first = self._locations.setdefault((ref, ObjectKey.parse(document.content)), document.location)
+        return None if first == document.location else f"defines the same object as {first}; remove one of them"
 
     async def _resolve_resource(self, document: Document) -> ResourceRef:
         """Resolve the kind, waiting for its CRD to be established if this run applied it."""
         kind = (document.api_version.partition("/")[0], document.kind)
-        attempts = ESTABLISHED_ATTEMPTS if kind in self._defined else 1
-        for attempt in range(1, attempts + 1):
-            try:
+        for _ in range(ESTABLISHED_ATTEMPTS - 1 if kind in self._defined else 0):
+            with suppress(ResourceNotServed):
                 return await self._discovery.resolve_kind(document.api_version, document.kind)
-            except ResourceNotServed:
-                if attempt == attempts:
-                    raise
-                await asyncio.sleep(ESTABLISHED_POLL_S)
-        raise AssertionError("unreachable: the last attempt returns or raises")
+            await asyncio.sleep(ESTABLISHED_POLL_S)
+        return await self._discovery.resolve_kind(document.api_version, document.kind)
 
-    async def _apply(self, item: ApplyItem) -> ApplyResult | DocumentError:
-        before = await self._read(item)
-        content, settings = item.document.content, self._settings
+    async def _apply(self, ref: ResourceRef, document: Document) -> ApplyResult | DocumentError:
+        content, key = document.content, ObjectKey.parse(document.content)
+        name, before = format_object_name(ref, key.name), None
+        with suppress(NotFound):
+            before = await self._client.get(ref, namespace=key.namespace, name=key.name)
         try:
-            after = await self._apply_with_retry(item, content)
+            after = await self._apply_with_retry(ref, content)
         except KubeError as error:
             _raise_if_fatal(error)
-            return DocumentError(
-                item.document.location, tuple(await self._collect_errors(item, error)), item.display_name
-            )
-        if item.ref.kind == _CRD_KIND and not settings.dry_run:
+            return DocumentError(document.location, tuple(await self._collect_errors(ref, content, error)), name)
+        if ref.kind == _CRD_KIND and not self._settings.dry_run:
             self._defined.add((content["spec"]["group"], content["spec"]["names"]["kind"]))
-        return ApplyResult(item.display_name, _verb(before, after, content))
+        return ApplyResult(name, _verb(before, after, content))
 
-    async def _read(self, item: ApplyItem) -> Mapping[str, Any] | None:
-        try:
-            return await self._client.get(item.ref, namespace=item.key.namespace, name=item.key.name)
-        except NotFound:
-            return None
-
-    async def _apply_with_retry(self, item: ApplyItem, content: Mapping[str, Any]) -> Mapping[str, Any]:
+    async def _apply_with_retry(self, ref: ResourceRef, content: Mapping[str, Any]) -> Mapping[str, Any]:
         """Apply, retrying on 429 Too Many Requests."""
         for attempt in range(1, MAX_THROTTLED_ATTEMPTS + 1):
             try:
                 return await self._client.apply(
-                    item.ref,
+                    ref,
                     content,
                     manager=FIELD_MANAGER,
                     force=self._settings.force,
@@ -200,7 +171,7 @@ class _Applier:
                 await asyncio.sleep(error.retry_after_s or 1.0)
         raise AssertionError("unreachable: the last attempt returns or raises")
 
-    async def _collect_errors(self, item: ApplyItem, error: KubeError) -> list[str]:
+    async def _collect_errors(self, ref: ResourceRef, content: Mapping[str, Any], error: KubeError) -> list[str]:
         """Return all errors for a rejected manifest.
 
         The server rejects unknown fields before it validates values, so a lenient dry run finds the remaining
@@ -210,7 +181,7 @@ class _Applier:
         if not (isinstance(error, BadRequest | Unavailable) and parse_causes(error)):
             return found
         try:
-            await self._client.create(item.ref, item.document.content, dry_run=True, field_validation="Ignore")
+            await self._client.create(ref, content, dry_run=True, field_validation="Ignore")
         except Invalid as further:
             known = {cause.field for cause in parse_causes(error)}
             values = [cause for cause in parse_causes(further) if cause.field and cause.field not in known]

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
+from functools import partial
 from itertools import groupby
 from typing import Annotated, Final
 
@@ -29,6 +29,7 @@ from kube.client import Client, PropagationPolicy
 from kube.documents import Document, read_documents
 from kube.errors import KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey
+from kube.ratelimit import map_concurrently
 
 MAX_CONCURRENT_DELETES: Final = 16
 
@@ -117,7 +118,8 @@ async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> in
     deadline = time.monotonic() + request.timeout_s
     stages = await _plan_stages(client, kinds, request)
     for number, stage in enumerate(stages, start=1):
-        results = await _delete_all(client, request, stage)
+        outcomes = await map_concurrently(partial(_delete_one, client, request), stage, MAX_CONCURRENT_DELETES)
+        results = dict(zip(stage, outcomes, strict=True))
         failed |= DeleteResult.REJECTED in results.values()
         terminating = {target: result for target, result in results.items() if not isinstance(result, DeleteResult)}
         if not request.wait:
@@ -155,18 +157,6 @@ def _document_ref(kinds: ResourceMapper, document: Document, namespace: str) -> 
     return ObjectRef(
         kind, ObjectKey(metadata.get("namespace") or namespace if kind.ref.namespaced else "", metadata["name"])
     )
-
-
-async def _delete_all(
-    client: Client, request: DeleteRequest, targets: Sequence[ObjectRef]
-) -> dict[ObjectRef, DeleteResult | str]:
-    semaphore = asyncio.Semaphore(MAX_CONCURRENT_DELETES)
-
-    async def one(target: ObjectRef) -> DeleteResult | str:
-        async with semaphore:
-            return await _delete_one(client, request, target)
-
-    return dict(zip(targets, await asyncio.gather(*map(one, targets)), strict=True))
 
 
 async def _delete_one(client: Client, request: DeleteRequest, target: ObjectRef) -> DeleteResult | str:

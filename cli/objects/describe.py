@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from typing import Annotated, Any, Final
 
 import typer
@@ -24,6 +24,8 @@ from cli.zone.manifests import zone_ref_key
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.errors import Forbidden
+from kube.objects import ObjectKey
+from kube.ratelimit import map_concurrently
 from kube.text import pluralize
 from standalone.printing.age import format_age
 
@@ -219,18 +221,14 @@ async def _describe_objects(client: Client, request: GetRequest) -> int:
     if not objects and not failed:
         where = f" in namespace {request.namespace}" if request.namespace else ""
         typer.echo(f"no {', '.join(each.kind.ref.plural for each in results)} found{where}", err=True)
-    semaphore = asyncio.Semaphore(MAX_CONCURRENT_READS)
-
-    async def events_about(obj: dict[str, Any]) -> list[Event]:
-        async with semaphore:
-            return await _list_events(client, obj)
-
-    events = await asyncio.gather(*(events_about(obj) for _, obj in objects))
+    events = await map_concurrently(partial(_list_events, client), [obj for _, obj in objects], MAX_CONCURRENT_READS)
     now = datetime.now(UTC)
     zones = next((kind for kind, _ in objects if _is_zone(kind)), None)
     claims = await _list_record_sets(client, zones) if zones is not None else {}
     descriptions = [
-        format_description(kind, obj, object_events, now, claims.get(_zone_key(obj), ()) if _is_zone(kind) else ())
+        format_description(
+            kind, obj, object_events, now, claims.get(ObjectKey.parse(obj), ()) if _is_zone(kind) else ()
+        )
         for (kind, obj), object_events in zip(objects, events, strict=True)
     ]
     if descriptions:
@@ -261,7 +259,3 @@ async def _list_record_sets(client: Client, zones: ApiResource) -> dict[tuple[st
 
 def _is_zone(kind: ApiResource) -> bool:
     return (kind.ref.group, kind.ref.kind) == (API_GROUP, "Zone")
-
-
-def _zone_key(zone: dict[str, Any]) -> tuple[str, str]:
-    return zone["metadata"]["namespace"], zone["metadata"]["name"]

@@ -10,7 +10,6 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
-import orjson
 import typer
 
 from cli.api.connection import (
@@ -22,9 +21,8 @@ from cli.api.connection import (
     run_with_client,
 )
 from cli.api.discovery import ResourceMapper, complete_resource_type, parse_resource_args
-from cli.flags import with_option_groups
+from cli.flags import print_data, with_option_groups
 from cli.table import Columns, TableWriter, as_table
-from cli.zone.manifests import ManifestFormat, dump_manifests
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.errors import Gone, KubeError, RetryableError
@@ -230,13 +228,10 @@ def _print_objects(request: GetRequest, found: Sequence[GetResult]) -> None:
 
 
 def _print(request: GetRequest, label: str, obj: dict[str, Any]) -> None:
-    match request.output:
-        case GetFormat.NAME:
-            typer.echo(f"{label}/{obj['metadata']['name']}")
-        case GetFormat.YAML:
-            typer.echo(dump_manifests([obj], ManifestFormat.YAML), nl=False)
-        case _:
-            typer.echo(orjson.dumps(obj, option=orjson.OPT_INDENT_2).decode())
+    if request.output is GetFormat.NAME:
+        typer.echo(f"{label}/{obj['metadata']['name']}")
+    else:
+        print_data(obj, request.output)
 
 
 async def _watch(client: Client, request: GetRequest, printer: ResourcePrinter) -> None:

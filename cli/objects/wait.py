@@ -196,17 +196,6 @@ def _format_progress(tracker: WaitTracker) -> str:
     return f"{target}: {missing}{others}"
 
 
-@dataclass(frozen=True, slots=True)
-class WaitRequest:
-    """The arguments of `wait`. An empty namespace means all namespaces."""
-
-    args: Sequence[str]
-    namespace: str
-    selector: str | None
-    goal: Goal
-    timeout_s: float
-
-
 def register(app: typer.Typer) -> None:
     app.command("wait")(with_option_groups(wait_command))
 
@@ -220,7 +209,7 @@ def wait_command(
             help="Objects to wait for.",
         ),
     ],
-    goal: Annotated[
+    goal_text: Annotated[
         str,
         typer.Option(
             "--for", metavar="GOAL", help="State to wait for: Programmed, Accepted, delete or condition=TYPE[=STATUS]."
@@ -238,11 +227,23 @@ def wait_command(
 
     Exit codes: 0 success; 1 timeout or object not found; 2 usage error.
     """
-    goal_ = parse_goal(goal)
+    goal = parse_goal(goal_text)
     timeout_s = parse_duration(timeout, "--timeout")
     connection = flags.connect(all_namespaces=all_namespaces)
-    request = WaitRequest(args, connection.namespace, selector, goal_, timeout_s)
-    run_with_client(connection, lambda client: _wait(client, request))
+
+    async def wait(client: Client) -> int:
+        resources = parse_resource_args(await ResourceMapper.discover(client), args)
+        targets = await resolve_objects(client, resources, connection.namespace, selector)
+        if not targets and not isinstance(goal, DeletionGoal):
+            where = f" in namespace {connection.namespace}" if connection.namespace else ""
+            raise CommandError(f"no matching objects found{where}")
+        unmet = await wait_until(client, targets, goal, timeout_s)
+        if unmet:
+            print_unmet(unmet, f"is not {goal.label}")
+            typer.echo(f"{len(unmet):,} of {len(targets):,} not {goal.label}", err=True)
+        return int(bool(unmet))
+
+    run_with_client(connection, wait)
 
 
 def parse_goal(text: str) -> Goal:
@@ -259,16 +260,3 @@ def parse_goal(text: str) -> Goal:
         allowed = "Programmed, Accepted, delete or condition=TYPE[=True|False|Unknown]"
         raise typer.BadParameter(f"must be {allowed}, got {text!r}", param_hint="--for")
     return goal
-
-
-async def _wait(client: Client, request: WaitRequest) -> int:
-    args = parse_resource_args(await ResourceMapper.discover(client), request.args)
-    targets = await resolve_objects(client, args, request.namespace, request.selector)
-    if not targets and not isinstance(request.goal, DeletionGoal):
-        where = f" in namespace {request.namespace}" if request.namespace else ""
-        raise CommandError(f"no matching objects found{where}")
-    unmet = await wait_until(client, targets, request.goal, request.timeout_s)
-    if unmet:
-        print_unmet(unmet, f"is not {request.goal.label}")
-        typer.echo(f"{len(unmet):,} of {len(targets):,} not {request.goal.label}", err=True)
-    return int(bool(unmet))

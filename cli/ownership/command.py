@@ -6,11 +6,10 @@ import asyncio
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Final, TypeVar
 
-import dns.tsig
 import typer
 
 from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server
@@ -18,7 +17,6 @@ from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_
 from cli.ownership.report import (
     EXIT_AMBIGUOUS,
     collect_findings,
-    finding_to_json,
     format_entries,
     format_finding,
     format_markers,
@@ -160,14 +158,11 @@ def _build_backend(options: BackendOptions) -> Backend:
         server = resolve_server(options.server, Transport.TCP)
     except QueryError as error:
         raise typer.BadParameter(str(error), param_hint="--server") from error
-    return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, _read_tsig_key(options), options.timeout)
-
-
-def _read_tsig_key(options: BackendOptions) -> dns.tsig.Key | None:
     try:
-        return read_tsig_key(options.tsig_keys, options.tsig_key)
+        key = read_tsig_key(options.tsig_keys, options.tsig_key)
     except QueryError as error:
         raise typer.BadParameter(str(error), param_hint="--tsig-keys, --tsig-key") from error
+    return Rfc2136Backend(Fqdn(options.zone), server.host, server.port, key, options.timeout)
 
 
 OwnerOption = Annotated[str, typer.Option(help="Owner ID. An empty string selects the legacy owner.", metavar="ID")]
@@ -250,7 +245,7 @@ def verify(
     results = list(collect_findings(state, found))
     ambiguous = any(finding.ambiguous for finding in results)
     if output is not OutputFormat.TABLE:
-        document = {"zone": state.zone, "ambiguous": ambiguous, "findings": [finding_to_json(each) for each in results]}
+        document = {"zone": state.zone, "ambiguous": ambiguous, "findings": [asdict(each) for each in results]}
         print_data(document, output)
     else:
         print_lines(map(format_finding, results))

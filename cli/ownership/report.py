@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Final
@@ -19,8 +19,16 @@ from cli.flags import OutputFormat, print_data
 from cli.table import TableWriter
 from kube.text import pluralize
 from ownership.entry import Entry
-from ownership.legacy import LegacyMarker, MigrationPlan, MigrationResult, RestoreResult, fits_zone, name_markers
-from ownership.member import Member, MemberType
+from ownership.legacy import (
+    LegacyMarker,
+    MigrationPlan,
+    MigrationResult,
+    ProgressCallback,
+    RestoreResult,
+    fits_zone,
+    name_markers,
+)
+from ownership.member import MemberType
 from ownership.naming import Layout, OwnerID, is_portable_owner_id, quote
 from ownership.release import ReleasePlan, ReleaseResult
 from ownership.state import Ambiguity, OwnerState, ZoneState
@@ -77,7 +85,7 @@ def format_markers(markers: Iterable[LegacyMarker]) -> list[str]:
                     "marker",
                     marker.record.name,
                     format_owner(claim.owner),
-                    f"{claim.type} {format_target(claim.marker.member)}",
+                    f"{claim.type} {claim.marker.member.text}",
                 )
             )
         else:
@@ -115,7 +123,7 @@ def entry_to_json(entry: Entry) -> dict[str, Any]:
         "name": entry.fqdn,
         "type": member.type,
         "owner": entry.owner,
-        "target": format_target(member),
+        "target": member.text,
         "metadata": dict(entry.marker.metadata),
     }
 
@@ -125,20 +133,6 @@ def marker_to_json(marker: LegacyMarker) -> dict[str, Any]:
     if isinstance(marker.entry, Entry):
         return found | {"claim": entry_to_json(marker.entry)}
     return found | {"unclear": marker.entry.reason}
-
-
-def finding_to_json(finding: OwnershipFinding) -> dict[str, Any]:
-    return {
-        "ambiguous": finding.ambiguous,
-        "reason": finding.reason,
-        "owner": finding.owner,
-        "detail": finding.detail,
-    }
-
-
-def format_target(member: Member) -> str:
-    """Format the record data stored in a marker, in zone file syntax."""
-    return member.text
 
 
 def _owner_to_json(owner: OwnerID, state: OwnerState) -> dict[str, Any]:
@@ -310,9 +304,6 @@ def print_lines(lines: Iterable[str], *, err: bool = False) -> None:
 
 
 _LINE_PERIOD_S: Final = 5.0
-
-ProgressCallback = Callable[[str, int, int], None]
-"""Called with (description, completed, total)."""
 
 
 @contextmanager

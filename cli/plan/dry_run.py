@@ -208,13 +208,10 @@ class DryRun:
 
     def _resolve_namespace(self, ref: ResourceRef, metadata: Manifest) -> list[str]:
         """Default the namespace in place and return any errors."""
-        if not ref.namespaced:
-            found = metadata.pop("namespace", None)
-            return [f"metadata.namespace: must not be set, because {ref.kind} is cluster-scoped"] if found else []
-        settings = self._settings
-        namespace = metadata["namespace"] = metadata.get("namespace") or settings.namespace
-        if settings.enforce_namespace and namespace != settings.namespace:
-            return [f"metadata.namespace: must match --namespace {settings.namespace!r}, got {namespace!r}"]
+        if error := self._settings.resolve_namespace(ref, metadata):
+            return [error]
+        if not (namespace := metadata.get("namespace")):
+            return []
         meta: ObjectMeta | None = self._parsed.by_resource[NAMESPACES].get(ObjectKey("", namespace))
         if meta is None:
             return [f"metadata.namespace: namespace {namespace!r} does not exist"]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
 from typing import Any, Final
 
 from controllers.api.group import API_VERSION, CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES, NAMESPACES
 from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
+from kube.objects import has_condition
 from server.registration import build_endpoint_slice
 from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from zonemodel.hosted_zone import GROUP as HOSTED
@@ -68,7 +68,8 @@ async def install(client: Client) -> None:
             rest.append(manifest)
     await _wait_until_established(client)
     for name in (SYSTEM_NAMESPACE, DNSSEC_NAMESPACE):
-        await _ensure_namespace(client, name)
+        namespace = {"apiVersion": NAMESPACES.api_version, "kind": NAMESPACES.kind, "metadata": {"name": name}}
+        await client.apply(NAMESPACES, namespace, manager=FIELD_MANAGER, force=True)
     for manifest in rest:
         ref = await discovery.resolve_kind(manifest["apiVersion"], manifest["kind"])
         await client.apply(ref, dict(manifest), manager=FIELD_MANAGER, force=True)
@@ -80,21 +81,7 @@ async def publish_server_endpoint(client: Client, address: str, port: int) -> No
     await client.apply(ENDPOINT_SLICES, slice_, manager=FIELD_MANAGER, force=True)
 
 
-async def _ensure_namespace(client: Client, name: str) -> None:
-    namespace = {
-        "apiVersion": NAMESPACES.api_version,
-        "kind": NAMESPACES.kind,
-        "metadata": {"name": name},
-    }
-    await client.apply(NAMESPACES, namespace, manager=FIELD_MANAGER, force=True)
-
-
 async def _wait_until_established(client: Client) -> None:
     async with asyncio.timeout(ESTABLISHED_TIMEOUT_S):
-        while not all(map(_is_established, (await client.list(CRDS)).items)):  # noqa: ASYNC110 - polls the API
+        while not all(has_condition(crd, "Established") for crd in (await client.list(CRDS)).items):  # noqa: ASYNC110 - polls the API
             await asyncio.sleep(ESTABLISHED_POLL_S)
-
-
-def _is_established(definition: Mapping[str, Any]) -> bool:
-    conditions = definition.get("status", {}).get("conditions") or ()  # kube-apiserver initially returns null.
-    return any(item["type"] == "Established" and item["status"] == "True" for item in conditions)

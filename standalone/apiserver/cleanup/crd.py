@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from kube.client import PropagationPolicy
+from kube.objects import has_condition
 from kube.ratelimit import map_concurrently
 from kube.workqueue import WorkerPool
 from standalone.apiserver.cleanup.workers import (
@@ -14,7 +15,7 @@ from standalone.apiserver.cleanup.workers import (
 )
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.kinds.crd import CRD_FINALIZER
-from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, has_condition
+from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
 from standalone.apiserver.request import CRD_CONTROLLER, RequestTarget
 from standalone.apiserver.write import store_or_delete
 from standalone.store.record import Event, EventType, Record

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from standalone.apiserver.kinds.resources import Crd, has_condition
+from kube.objects import has_condition
+from standalone.apiserver.kinds.resources import Crd
 from standalone.apiserver.kinds.strategy import Strategy, WriteRequest
 from standalone.apiserver.metadata.names import validate_dns1035_label
 from standalone.printing.json_path import JsonPathError, compile_path

@@ -7,6 +7,7 @@ import binascii
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from kube.objects import has_condition
 from standalone.openapi.builtin import get_builtin_schema
 from standalone.resource import ANY_CONTENT, STANDARD_VERBS, PrinterColumn, Resource
 from standalone.schema.errors import FieldError, type_invalid
@@ -177,12 +178,6 @@ def _coerce_bytes(text: str, field: str, errors: list[FieldError]) -> str:
 Crd = Mapping[str, Any]
 
 AGE_COLUMN = PrinterColumn("Age", "date", ".metadata.creationTimestamp")
-
-
-def has_condition(crd: Crd, condition_type: str) -> bool:
-    """Return whether the CRD has the given condition with status True."""
-    conditions = crd.get("status", {}).get("conditions", ())
-    return any(item["type"] == condition_type and item["status"] == "True" for item in conditions)
 
 
 def list_served_resources(crd: Crd) -> Iterable[Resource]:
