@@ -63,7 +63,7 @@ class RestoreResult:
     incomplete_reason: str = ""
 
 
-def no_progress(_what: str, _done: int, _total: int) -> None: ...
+def no_progress(_label: str, _done: int, _total: int) -> None: ...
 
 
 def parse_markers(records: Iterable[TxtRecord]) -> tuple[LegacyMarker, ...]:

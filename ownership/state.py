@@ -21,8 +21,8 @@ from ownership.naming import Layout, OwnerID, owner_hash, page_name, quote, stat
 from zonemodel.name import Fqdn
 
 
-class BrokenChainReason(StrEnum):
-    """The reason why an owner's manifests do not form a single history."""
+class AmbiguityReason(StrEnum):
+    """The reason why ownership cannot be determined."""
 
     COMPETING_CHILDREN = "CompetingChildren"
     """Two manifests have the same predecessor."""
@@ -30,6 +30,10 @@ class BrokenChainReason(StrEnum):
     """The manifests are not linked by their `previous` digests."""
     REVISION_GAP = "RevisionGap"
     """The revision numbers are not consecutive."""
+    INVALID_MANIFEST = "InvalidManifest"
+    """A manifest is malformed or stored under another owner's name."""
+    INVALID_PAGES = "InvalidPages"
+    """A page of the current snapshot is missing or corrupt."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +48,7 @@ class Chain:
 class BrokenChain:
     """A manifest history with no clear current revision. `detail` lists the revisions and digests involved."""
 
-    reason: BrokenChainReason
+    reason: AmbiguityReason
     detail: str
 
 
@@ -58,21 +62,21 @@ def select_chain(manifests: Iterable[EncodedManifest]) -> Chain | BrokenChain | 
     if count > 1 and parent:
         siblings = sorted(_format_revision(each) for each in visible.values() if each.manifest.previous == parent)
         return BrokenChain(
-            BrokenChainReason.COMPETING_CHILDREN, f"{' and '.join(siblings)} have the same predecessor {parent[:12]}"
+            AmbiguityReason.COMPETING_CHILDREN, f"{' and '.join(siblings)} have the same predecessor {parent[:12]}"
         )
     ordered = sorted(visible.values(), key=lambda each: (each.manifest.revision, each.digest))
     for each in ordered:
         before = visible.get(each.manifest.previous)
         if before is not None and each.manifest.revision != before.manifest.revision + 1:
             return BrokenChain(
-                BrokenChainReason.REVISION_GAP, f"{_format_revision(each)} follows {_format_revision(before)}"
+                AmbiguityReason.REVISION_GAP, f"{_format_revision(each)} follows {_format_revision(before)}"
             )
     for before, after in pairwise(ordered):
         pair = f"{_format_revision(before)} and {_format_revision(after)}"
         if after.manifest.revision > before.manifest.revision + 1:
-            return BrokenChain(BrokenChainReason.REVISION_GAP, f"revisions are missing between {pair}")
+            return BrokenChain(AmbiguityReason.REVISION_GAP, f"revisions are missing between {pair}")
         if after.manifest.previous != before.digest:
-            return BrokenChain(BrokenChainReason.UNRELATED_HISTORIES, f"{pair} belong to different histories")
+            return BrokenChain(AmbiguityReason.UNRELATED_HISTORIES, f"{pair} belong to different histories")
     return Chain(ordered[-1], tuple(ordered[:-1]))
 
 
@@ -88,18 +92,6 @@ def _format_revision(sealed: EncodedManifest) -> str:
 
 MAX_LISTINGS: Final = 6
 """Maximum number of manifest listings made to obtain two consecutive identical ones."""
-
-
-class AmbiguityReason(StrEnum):
-    """The reason why ownership cannot be determined."""
-
-    COMPETING_CHILDREN = BrokenChainReason.COMPETING_CHILDREN.value
-    UNRELATED_HISTORIES = BrokenChainReason.UNRELATED_HISTORIES.value
-    REVISION_GAP = BrokenChainReason.REVISION_GAP.value
-    INVALID_MANIFEST = "InvalidManifest"
-    """A manifest is malformed or stored under another owner's name."""
-    INVALID_PAGES = "InvalidPages"
-    """A page of the current snapshot is missing or corrupt."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -239,7 +231,7 @@ async def _read_owners(
     for owner, layout in sorted(found.manifests, key=lambda key: (key[0], key[1] is Layout.EXTENDED)):
         chain = select_chain(found.manifests[owner, layout])
         if isinstance(chain, BrokenChain):
-            ambiguities.append(Ambiguity(AmbiguityReason(chain.reason.value), owner, chain.detail))
+            ambiguities.append(Ambiguity(chain.reason, owner, chain.detail))
         elif chain is not None:
             try:
                 states[owner, layout] = OwnerState(chain, await read_snapshot(backend, chain.selected, layout), layout)

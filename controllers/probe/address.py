@@ -36,19 +36,19 @@ class ServerName:
         return self.name if self.port is None else f"{self.name}:{self.port}"
 
 
-def parse_server(text: str, default_port: int | None = None) -> Address | ServerName:
+def parse_server(text: str) -> Address | ServerName:
     """Parse `host[:port]`, where host is an IP address or a hostname. Raises ValueError."""
     host, port = _split_host_port(text)
     if "%" in host:
         raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}; IPv6 scope IDs are not supported")
     try:
-        return Address(str(ip_address(host)), port if port is not None else default_port or DNS_PORT)
+        return Address(str(ip_address(host)), port or DNS_PORT)
     except ValueError:
         pass
     name = host.removesuffix(".")
     if text.startswith("[") or validate_host_name(name) is not None or name.rpartition(".")[2].isdecimal():
         raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}")
-    return ServerName(Fqdn(name), port if port is not None else default_port)
+    return ServerName(Fqdn(name), port)
 
 
 def _split_host_port(text: str) -> tuple[str, int | None]:

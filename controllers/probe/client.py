@@ -85,9 +85,7 @@ class FairSemaphore:
             key, waiter = min(candidates, key=lambda each: self._in_use[each[0]])
             if self._in_use[key] and self._free <= self._reserved:
                 return
-            self._waiters[key].remove(waiter)
-            if not self._waiters[key]:
-                del self._waiters[key]
+            self._remove_waiter(key, waiter)
             self._free -= 1
             self._in_use[key] += 1
             waiter.set_result(None)

@@ -5,7 +5,7 @@ A backend must not retry writes or report a failed read as an empty result.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Awaitable, Collection, Sequence
 from typing import NamedTuple, Protocol, runtime_checkable
 
 from ownership.entry import Entry
@@ -72,35 +72,26 @@ async def add_and_verify(backend: Backend, name: Fqdn, value: bytes, seen: Colle
 
     If the value is missing afterwards, raises the write's own error, or OutcomeUnknownError if it had none.
     """
-    write_error: ConflictError | OutcomeUnknownError | None = None
-    try:
-        await backend.add_txt(name, value, seen)
-    except (ConflictError, OutcomeUnknownError) as error:
-        write_error = error
-    if value in await _read_back(backend, name, write_error):
-        return
-    if write_error is not None:
-        raise write_error
-    raise OutcomeUnknownError(f"{name}: the TXT value is missing after it was written")
+    await _write_and_verify(backend, name, value, backend.add_txt(name, value, seen), present=True)
 
 
 async def delete_and_verify(backend: Backend, name: Fqdn, value: bytes) -> None:
     """Delete a value and confirm it by reading back. Raises BackendError if it may still exist."""
-    write_error: ConflictError | OutcomeUnknownError | None = None
+    await _write_and_verify(backend, name, value, backend.delete_txt(name, value), present=False)
+
+
+async def _write_and_verify(
+    backend: Backend, name: Fqdn, value: bytes, write: Awaitable[None], *, present: bool
+) -> None:
+    write_error: BackendError | None = None
     try:
-        await backend.delete_txt(name, value)
+        await write
     except (ConflictError, OutcomeUnknownError) as error:
         write_error = error
-    if value not in await _read_back(backend, name, write_error):
-        return
-    if write_error is not None:
-        raise write_error
-    raise OutcomeUnknownError(f"{name}: the TXT value still exists after it was deleted")
-
-
-async def _read_back(backend: Backend, name: Fqdn, write_error: BackendError | None) -> Collection[bytes]:
-    """Read the values after a write. Any read failure raises OutcomeUnknownError."""
     try:
-        return await backend.read_txt(name)
+        values = await backend.read_txt(name)
     except BackendError as error:
         raise OutcomeUnknownError(f"{name}: could not read back the write: {error}") from (write_error or error)
+    if (value in values) != present:
+        problem = "is missing after it was written" if present else "still exists after it was deleted"
+        raise write_error or OutcomeUnknownError(f"{name}: the TXT value {problem}")

@@ -24,7 +24,6 @@ import dns.xfr
 import dns.zone
 from dns.rdtypes.ANY.TXT import TXT
 
-from ownership.backends import text
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.codec.snapshot import MANIFEST_PREFIX, PAGE_PREFIX
@@ -32,6 +31,7 @@ from ownership.entry import Entry
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_names
 from zonemodel.name import Fqdn
+from zonemodel.records.txt import split_strings
 
 _OWNERSHIP_PREFIXES: Final = (MANIFEST_PREFIX, PAGE_PREFIX, b"heritage=dnsweaver")
 _PREREQUISITE_RCODES: Final = frozenset({dns.rcode.YXDOMAIN, dns.rcode.YXRRSET, dns.rcode.NXRRSET, dns.rcode.NXDOMAIN})
@@ -113,7 +113,7 @@ class Rfc2136Backend:
             return
         if values != set(seen):
             raise ConflictError(f"{name}: the values changed since they were read")
-        await self._write(name, existing, text.split(value))
+        await self._write(name, existing, split_strings(value))
 
     async def restore_legacy_discovery(self, entries: Collection[Entry]) -> None:
         """Add the entries' hostnames to dnsweaver's catalog, until a full read finds all of them."""

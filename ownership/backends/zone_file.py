@@ -20,12 +20,12 @@ from typing import Final
 
 import dns.name
 
-from ownership.backends import text
 from ownership.backends.protocol import TxtRecord
 from ownership.codec.encoding import MAX_VALUE_BYTES
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from ownership.naming import OwnerID, is_marker_name, state_hash
 from zonemodel.name import Fqdn, WireName, to_wire
+from zonemodel.records.txt import encode_text, join_strings
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, read_zone_file
 
@@ -61,26 +61,30 @@ class ZoneFileBackend:
         owner = to_wire(name)
         zone = await asyncio.to_thread(_load, self.path, self.zone)
         found = _txt_set(zone, owner)
-        return [text.join(rdata) for rdata in found.rdatas] if found is not None else []
+        return [join_strings(rdata) for rdata in found.rdatas] if found is not None else []
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         def add(rdatas: list[bytes]) -> list[bytes]:
-            values = {text.join(rdata) for rdata in rdatas}
+            values = {join_strings(rdata) for rdata in rdatas}
             if value in values:
                 return rdatas
             if values != set(seen):
                 raise ConflictError(f"{name}: the values changed since they were read")
-            return [*rdatas, text.encode(value)]
+            return [*rdatas, encode_text(value)]
 
         await asyncio.to_thread(self._edit, name, add)
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        await asyncio.to_thread(self._edit, name, lambda rdatas: [each for each in rdatas if text.join(each) != value])
+        await asyncio.to_thread(
+            self._edit, name, lambda rdatas: [each for each in rdatas if join_strings(each) != value]
+        )
 
     async def _list_txt(self, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
         zone = await asyncio.to_thread(_load, self.path, self.zone)
         named = [(_to_fqdn(rrset.owner), rrset) for rrset in zone.rrsets if rrset.rdtype == _TXT]
-        return [TxtRecord(name, text.join(rdata)) for name, rrset in named if predicate(name) for rdata in rrset.rdatas]
+        return [
+            TxtRecord(name, join_strings(rdata)) for name, rrset in named if predicate(name) for rdata in rrset.rdatas
+        ]
 
     def _edit(self, name: Fqdn, edit: _Edit) -> None:
         owner = to_wire(name)

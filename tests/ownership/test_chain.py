@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from ownership.codec.encoding import Digest
 from ownership.codec.snapshot import EncodedManifest, Manifest, decode_manifest, encode_manifest
 from ownership.naming import OwnerID
-from ownership.state import BrokenChain, BrokenChainReason, Chain, select_chain, unused_pages
+from ownership.state import AmbiguityReason, BrokenChain, Chain, select_chain, unused_pages
 from tests.ownership import golden
 
 
@@ -28,33 +28,33 @@ TWO = next_manifest(ONE)
 THREE = next_manifest(TWO)
 
 BROKEN = {
-    "two children": ([ONE, next_manifest(ONE, "a"), next_manifest(ONE, "b")], BrokenChainReason.COMPETING_CHILDREN),
+    "two children": ([ONE, next_manifest(ONE, "a"), next_manifest(ONE, "b")], AmbiguityReason.COMPETING_CHILDREN),
     "two children whose parent is gone": (
         [next_manifest(ONE, "a"), next_manifest(ONE, "b")],
-        BrokenChainReason.COMPETING_CHILDREN,
+        AmbiguityReason.COMPETING_CHILDREN,
     ),
     "two children of different revisions": (
         [ONE, TWO, next_manifest(ONE, "a", step=2)],
-        BrokenChainReason.COMPETING_CHILDREN,
+        AmbiguityReason.COMPETING_CHILDREN,
     ),
     "two first revisions": (
         [next_manifest(None, "a"), next_manifest(None, "b")],
-        BrokenChainReason.UNRELATED_HISTORIES,
+        AmbiguityReason.UNRELATED_HISTORIES,
     ),
     "two histories at the same revision": (
         [next_manifest(next_manifest(None, "a")), next_manifest(next_manifest(None, "b"))],
-        BrokenChainReason.UNRELATED_HISTORIES,
+        AmbiguityReason.UNRELATED_HISTORIES,
     ),
-    "predecessor digest mismatch": ([next_manifest(None, "a"), TWO], BrokenChainReason.UNRELATED_HISTORIES),
-    "a revision missing": ([ONE, THREE], BrokenChainReason.REVISION_GAP),
-    "skipped revision number": ([ONE, next_manifest(ONE, step=2)], BrokenChainReason.REVISION_GAP),
-    "several revisions missing": ([ONE, next_manifest(next_manifest(THREE))], BrokenChainReason.REVISION_GAP),
-    "a child no newer than its parent": ([TWO, next_manifest(TWO, "a", step=0)], BrokenChainReason.REVISION_GAP),
+    "predecessor digest mismatch": ([next_manifest(None, "a"), TWO], AmbiguityReason.UNRELATED_HISTORIES),
+    "a revision missing": ([ONE, THREE], AmbiguityReason.REVISION_GAP),
+    "skipped revision number": ([ONE, next_manifest(ONE, step=2)], AmbiguityReason.REVISION_GAP),
+    "several revisions missing": ([ONE, next_manifest(next_manifest(THREE))], AmbiguityReason.REVISION_GAP),
+    "a child no newer than its parent": ([TWO, next_manifest(TWO, "a", step=0)], AmbiguityReason.REVISION_GAP),
 }
 
 
 @pytest.mark.parametrize(("manifests", "reason"), BROKEN.values(), ids=BROKEN)
-def test_forked_or_incomplete_history_is_ambiguous(manifests: list[EncodedManifest], reason: BrokenChainReason) -> None:
+def test_forked_or_incomplete_history_is_ambiguous(manifests: list[EncodedManifest], reason: AmbiguityReason) -> None:
     for order in permutations(manifests):
         found = select_chain(order)
         assert isinstance(found, BrokenChain)
@@ -92,4 +92,4 @@ def test_chain_is_valid_only_when_revisions_are_consecutive(length: int, data: s
         assert found == Chain(history[max(visible)], tuple(history[at] for at in sorted(visible)[:-1]))
     else:
         assert isinstance(found, BrokenChain)
-        assert found.reason is BrokenChainReason.REVISION_GAP
+        assert found.reason is AmbiguityReason.REVISION_GAP

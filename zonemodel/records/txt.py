@@ -72,7 +72,7 @@ class TXTModel(StringModel[TXTBody]):
         return encode_text(value)
 
     def from_rdata(self, rdata: bytes) -> str:
-        return decode_utf8(b"".join(_character_strings(rdata)), "text")
+        return decode_utf8(join_strings(rdata), "text")
 
     def from_text(self, text: str) -> str:
         return text
@@ -94,19 +94,21 @@ def split_strings(octets: bytes) -> list[bytes]:
     return [octets[start : start + MAX_STRING_OCTETS] for start in range(0, len(octets), MAX_STRING_OCTETS)]
 
 
-def encode_text(text: str) -> bytes:
-    """Encode text as UTF-8 TXT rdata."""
-    return b"".join([bytes((len(chunk),)) + chunk for chunk in split_strings(text.encode())])
+def encode_text(text: str | bytes) -> bytes:
+    """Encode octets, or text in UTF-8, as TXT rdata."""
+    octets = text.encode() if isinstance(text, str) else text
+    return b"".join([bytes((len(chunk),)) + chunk for chunk in split_strings(octets)])
 
 
-def _character_strings(rdata: bytes) -> list[bytes]:
+def join_strings(rdata: bytes) -> bytes:
+    """Concatenate the character-strings in TXT rdata."""
     strings = []
     position = 0
     while position < len(rdata):
         end = position + 1 + rdata[position]
         strings.append(rdata[position + 1 : end])
         position = end
-    return strings
+    return b"".join(strings)
 
 
 def _validate_text(item: Field, printable: bool) -> Iterator[FieldError]:

@@ -6,7 +6,7 @@ Each TXT value is a separate Cloudflare record, so writing one never affects ano
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Collection, Iterable, Iterator, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Final
 
 from controllers.providers.cloudflare.client import CloudflareClient
@@ -37,7 +37,7 @@ class CloudflareBackend:
         self.zone = zone
 
     async def list_all_records(self) -> tuple[CloudflareRecord, ...]:
-        with translate_read_errors():
+        with _translate_errors():
             return (await self._client.list_records(self._zone_id)).records
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
@@ -56,11 +56,8 @@ class CloudflareBackend:
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         self._listed = None
         body = {"type": "TXT", "name": name, "content": quote_txt(value.decode()), "ttl": AUTO_TTL}
-        with _translate_write_errors():
-            try:
-                await self._client.submit_batch(self._zone_id, Change(posts=(body,)))
-            except AlreadyExistsError:
-                return
+        with _translate_errors(OutcomeUnknownError), suppress(AlreadyExistsError):
+            await self._client.submit_batch(self._zone_id, Change(posts=(body,)))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         record_ids = tuple(
@@ -69,21 +66,16 @@ class CloudflareBackend:
         self._listed = None
         if not record_ids:
             return
-        with _translate_write_errors():
-            try:
-                await self._client.submit_batch(self._zone_id, Change(deletes=record_ids))
-            except NotFoundError:
-                return
+        with _translate_errors(OutcomeUnknownError), suppress(NotFoundError):
+            await self._client.submit_batch(self._zone_id, Change(deletes=record_ids))
 
     async def _get_txt_records(self, name: Fqdn) -> Iterable[CloudflareRecord]:
-        with translate_read_errors():
+        with _translate_errors():
             return (await self._client.list_txt_records(self._zone_id, name)).records
 
     async def _list_txt(self) -> tuple[TxtRecord, ...]:
         if self._listed is None:
-            with translate_read_errors():
-                listing = await self._client.list_records(self._zone_id)
-            self._listed = tuple(_extract_txt(listing.records))
+            self._listed = tuple(_extract_txt(await self.list_all_records()))
         return self._listed
 
 
@@ -94,28 +86,16 @@ def _extract_txt(records: Iterable[CloudflareRecord]) -> Iterator[TxtRecord]:
 
 
 @contextmanager
-def translate_read_errors() -> Iterator[None]:
-    """Translate Cloudflare errors from a read into ownership backend errors."""
+def _translate_errors(on_outage: type[BackendError] = UnavailableError) -> Iterator[None]:
+    """Translate Cloudflare errors into ownership backend errors."""
     try:
         yield
+    except ThrottledError as error:
+        raise UnavailableError(error.message) from error
+    except ApiUnavailableError as error:
+        raise on_outage(error.message) from error
     except CloudflareError as error:
-        raise _to_backend_error(error, UnavailableError) from error
-
-
-@contextmanager
-def _translate_write_errors() -> Iterator[None]:
-    try:
-        yield
-    except CloudflareError as error:
-        raise _to_backend_error(error, OutcomeUnknownError) from error
-
-
-def _to_backend_error(error: CloudflareError, unavailable_type: type[BackendError]) -> BackendError:
-    if isinstance(error, ThrottledError):
-        return UnavailableError(error.message)
-    if isinstance(error, ApiUnavailableError):
-        return unavailable_type(error.message)
-    return RejectedError(error.message)
+        raise RejectedError(error.message) from error
 
 
 @asynccontextmanager
@@ -126,7 +106,7 @@ async def open_cloudflare_backend(zone_id: str, token: str, url: str | None) -> 
     """
     client = CloudflareClient(token, ApiEndpoint(url), RateLimiter(DEFAULT_RATE_LIMIT))
     try:
-        with translate_read_errors():
+        with _translate_errors():
             zone = await client.get_zone(zone_id)
         yield CloudflareBackend(client, zone.id, Fqdn(zone.name))
     finally:

@@ -49,6 +49,9 @@ OWNERSHIP_KEY: Final = ObjectKey("", "ownership")
 class Route53Backend:
     """The Route 53 implementation of the ownership `Backend` protocol."""
 
+    txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
+    enumerates: Final = True
+
     def __init__(self, client: Route53Api, zone_id: str, zone: Fqdn, observed: ObservedRecords | None = None) -> None:
         """Create a backend. A fresh listing in `observed` saves the first list request."""
         self._client = client
@@ -61,28 +64,18 @@ class Route53Backend:
         with translate_read_errors():
             return await self._client.list_records(self._zone_id)
 
-    @property
-    def txt_value_bytes(self) -> int:
-        return MAX_TXT_VALUE_BYTES
-
-    @property
-    def enumerates(self) -> bool:
-        return True
-
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         """List the zone again and return the TXT records of all ownership manifests."""
         self._listed, self._initial_listing = self._initial_listing, None
-        return await self._list(lambda name: state_hash(name, self.zone) is not None)
+        return await (await self._listing()).list_states(owners)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        return await self._list(lambda name: is_marker_name(name, self.zone))
+        return await (await self._listing()).list_markers()
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
         """Return the TXT values at a name, using the last listing unless a write invalidated it."""
         if self._listed is not None:
-            return [
-                octets for record in self._listed.get(RecordKey(name, TXT), ()) for octets, _ in _parse_values(record)
-            ]
+            return await ListingBackend(self.zone, self._listed).read_txt(name)
         record = await self._get_txt_record(name)
         return [octets for octets, _ in _parse_values(record)] if record is not None else []
 
@@ -122,18 +115,17 @@ class Route53Backend:
         except Route53Error as failure:
             raise RejectedError(f"{name}: {failure.message}") from failure
 
+    async def _listing(self) -> ListingBackend:
+        if self._listed is None:
+            self._listed = await self.list_all_records()
+        return ListingBackend(self.zone, self._listed)
+
     async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:
         with translate_read_errors():
             records = await self._client.get_records(self._zone_id, RecordKey(name, TXT))
         if len(records) > 1 or any("SetIdentifier" in record.raw for record in records):
             raise RejectedError(f"cannot store ownership records at {name}: its TXT record sets have a routing policy")
         return records[0] if records else None
-
-    async def _list(self, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:
-        if self._listed is None:
-            with translate_read_errors():
-                self._listed = await self._client.list_records(self._zone_id)
-        return extract_txt(self._listed, predicate)
 
 
 def extract_txt(observed: ObservedRecords, predicate: Callable[[Fqdn], bool]) -> list[TxtRecord]:

@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Final
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone_unit import ZoneUnit
-from controllers.providers.cloudflare.codec import Change
 from controllers.providers.cloudflare.zoneunit.plan import ItemPlan
 from controllers.runtime.recorder import EventRecorder, EventType
 from kube.objects import ObjectKey, ObjectReference
+from kube.text import pluralize
 
-RECORD_CREATED: Final = "CloudflareRecordCreated"
-RECORD_UPDATED: Final = "CloudflareRecordUpdated"
-RECORD_DELETED: Final = "CloudflareRecordDeleted"
 ADOPTED: Final = "ExternalResourceAdopted"
 ZONE_DELETED: Final = "ExternalResourceDeleted"
 RETAINED: Final = "ExternalResourceRetained"
@@ -27,13 +23,15 @@ class ProviderEvents:
         self._recorder = recorder
 
     def record_changes(self, zone: ObjectKey, plan: ItemPlan) -> None:
-        for reason, count in _count_changes(plan.change).items():
-            verb = {RECORD_CREATED: "created", RECORD_UPDATED: "updated", RECORD_DELETED: "deleted"}[reason]
-            source = plan.item.source
-            records = f"{count} {source.type} record{'s' if count > 1 else ''}"
-            self._emit_record_set_event(
-                zone, source.key, reason, f"{records} of {plan.item.name} {verb} at Cloudflare."
-            )
+        source = plan.item.source
+        for reason, verb, count in (
+            ("CloudflareRecordCreated", "created", len(plan.change.posts)),
+            ("CloudflareRecordUpdated", "updated", len(plan.change.patches)),
+            ("CloudflareRecordDeleted", "deleted", len(plan.change.deletes)),
+        ):
+            if count:
+                message = f"{pluralize(count, f'{source.type} record')} of {plan.item.name} {verb} at Cloudflare."
+                self._emit_record_set_event(zone, source.key, reason, message)
 
     def records_adopted(self, zone: ObjectKey, plan: ItemPlan) -> None:
         source = plan.item.source
@@ -58,12 +56,3 @@ class ProviderEvents:
         self._recorder.event(
             regarding, EventType.NORMAL, reason, message, ObjectReference.from_key(ZONES, main.spec.zone.ref.key)
         )
-
-
-def _count_changes(change: Change) -> Mapping[str, int]:
-    counts = {
-        RECORD_CREATED: len(change.posts),
-        RECORD_UPDATED: len(change.patches),
-        RECORD_DELETED: len(change.deletes),
-    }
-    return {reason: count for reason, count in counts.items() if count}

@@ -516,20 +516,14 @@ class ZoneUnitReconciler:
         if cache.is_current(cache_key, self._statuses(view), self._context.now()):
             return Requeue(cache.wait_s(self._context.now()))
         ctx = build_context(view, main, cache, self._reporter.get_status)
-        if resolved_class is None and view.zone_class is None:
-            # The deletion policy is unknown, so retain the hosted zone.
+        # Retaining a hosted zone requires no credentials. It is also the safe choice if the policy is unknown.
+        if resolved_class is None and (
+            view.zone_class is None
+            or (evaluation.condition.reason in IDENTITY_REASONS and self._has_retain_policy(view))
+        ):
             if ctx.state.hosted_zone_id is not None:
-                ProviderEvents(self._context.recorder, main.spec.zone).zone_retained(
-                    ctx.state.hosted_zone_id, CLASS_DELETED
-                )
-            await self._remove_finalizers(view)
-            return None
-        if resolved_class is None and evaluation.condition.reason in IDENTITY_REASONS and self._has_retain_policy(view):
-            # Retaining a hosted zone requires no credentials.
-            if ctx.state.hosted_zone_id is not None:
-                ProviderEvents(self._context.recorder, main.spec.zone).zone_retained(
-                    ctx.state.hosted_zone_id, RETAINED_BY_POLICY
-                )
+                cause = CLASS_DELETED if view.zone_class is None else RETAINED_BY_POLICY
+                ProviderEvents(self._context.recorder, main.spec.zone).zone_retained(ctx.state.hosted_zone_id, cause)
             await self._remove_finalizers(view)
             return None
         outcome = await self._finalize_hosted_zone(ctx, resolved_class, cache, unresolved=unresolved)
