@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import partial
 from typing import Any, Final, Protocol
 
 import structlog
@@ -22,6 +23,7 @@ from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.extension_kind import ExtensionKind, ObjectValidator
 from controllers.core.providercontract.field import is_subdomain
 from controllers.core.webhook.claims import (
+    Manifest,
     Resolution,
     provider_ref,
     record_set_warnings,
@@ -236,35 +238,29 @@ class AdmissionHandlers:
         self._contracts = ContractCache()
 
     def hooks(self) -> tuple[AdmissionHook, ...]:
+        served, storage = self._resolve, self._resolve_storage
         return (
-            AdmissionHook(PROVIDERS, None, WRITES, _make_handler("spec", self._validate_provider)),
-            AdmissionHook(ZONE_CLASSES, None, WRITES, _make_handler("spec", self._validate_zone_class)),
-            AdmissionHook(ZONE_CLASSES, "status", UPDATES, _make_handler("status", self._validate_zone_class_status)),
-            AdmissionHook(ZONES, None, WRITES, _make_handler("spec", self._validate_zone)),
-            AdmissionHook(ZONES, "status", UPDATES, _make_handler("status", self._validate_zone_status)),
-            AdmissionHook(RECORD_SETS, None, WRITES, self._review_record_set),
-            AdmissionHook(RECORD_SETS, "status", UPDATES, _make_handler("status", self._validate_record_set_status)),
+            _spec_hook(PROVIDERS, _adapt_validator(lambda new, _: validate_provider(new))),
+            _spec_hook(ZONE_CLASSES, _with_contract(validate_zone_class, served)),
+            _status_hook(ZONE_CLASSES, _adapt_validator(lambda new, _: validate_zone_class_status(new))),
+            _spec_hook(ZONES, _with_contract(validate_zone, served)),
+            _status_hook(ZONES, _with_contract(validate_zone_status, storage)),
+            AdmissionHook(RECORD_SETS, None, WRITES, partial(_handle_review, self._validate_record_set)),
+            _status_hook(RECORD_SETS, _with_contract(validate_record_set_status, storage)),
             AdmissionHook(ZONE_UNITS, None, WRITES | DELETES, self._unit_handler()),
-            AdmissionHook(ZONE_UNITS, "status", UPDATES, _make_handler("status", self._validate_zone_unit_status)),
+            _status_hook(ZONE_UNITS, _with_contract(validate_zone_unit_status, storage)),
             # Withdrawals and waivers have metadata rules, so metadata-only updates are validated too.
-            AdmissionHook(RECORD_WITHDRAWALS, None, WRITES, _make_handler(None, self._validate_withdrawal)),
-            AdmissionHook(
-                RECORD_WITHDRAWALS, "status", UPDATES, _make_handler("status", self._validate_withdrawal_status)
-            ),
-            AdmissionHook(RECORD_WITHDRAWAL_WAIVERS, None, WRITES, _make_handler(None, self._validate_waiver)),
-            AdmissionHook(
-                RECORD_WITHDRAWAL_WAIVERS, "status", UPDATES, _make_handler("status", self._validate_waiver_status)
-            ),
+            _spec_hook(RECORD_WITHDRAWALS, self._validate_withdrawal, section=None),
+            _status_hook(RECORD_WITHDRAWALS, _with_contract(validate_withdrawal_status, storage)),
+            _spec_hook(RECORD_WITHDRAWAL_WAIVERS, _adapt_validator(validate_waiver), section=None),
+            _status_hook(RECORD_WITHDRAWAL_WAIVERS, _adapt_validator(lambda new, _: validate_waiver_status(new))),
             *_extension_hooks(self._extension_kinds),
             *(
-                AdmissionHook(own.kind.ref, None, WRITES, self._review_publication)
+                AdmissionHook(own.kind.ref, None, WRITES, partial(_handle_review, self._validate_publication))
                 for own in self._extension_kinds
                 if own.publishes_zone
             ),
         )
-
-    async def _review_publication(self, review: Mapping[str, Any]) -> dict[str, Any]:
-        return await _handle_request(parse_request(review), self._validate_publication)
 
     async def _validate_publication(self, request: AdmissionRequest) -> dict[str, Any]:
         """Reject an object that would publish a domain that its Zone does not hold."""
@@ -282,24 +278,6 @@ class AdmissionHandlers:
             return deny_retryable(request, f"{problem}. Check the Zone's Accepted condition.")
         return allow(request.uid)
 
-    async def _validate_provider(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_provider(request.object)
-
-    async def _validate_zone_class(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_zone_class(request.object, request.old, await self._resolve(request))
-
-    async def _validate_zone_class_status(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_zone_class_status(request.object)
-
-    async def _validate_zone(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_zone(request.object, request.old, await self._resolve(request))
-
-    async def _validate_zone_status(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_zone_status(request.object, request.old, await self._resolve_storage(request))
-
-    async def _review_record_set(self, review: Mapping[str, Any]) -> dict[str, Any]:
-        return await _handle_request(parse_request(review), self._validate_record_set)
-
     async def _validate_record_set(self, request: AdmissionRequest) -> dict[str, Any]:
         if request.operation not in WRITES or _is_unchanged("spec", request):
             return allow(request.uid)
@@ -308,36 +286,17 @@ class AdmissionHandlers:
             return deny(request, errors)
         return allow(request.uid, list(record_set_warnings(request.object, domain)))
 
-    async def _validate_record_set_status(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_record_set_status(request.object, request.old, await self._resolve_storage(request))
-
-    async def _validate_zone_unit(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_zone_unit(request.object, request.old, await self._resolve_storage(request))
-
-    async def _validate_zone_unit_status(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_zone_unit_status(request.object, request.old, await self._resolve_storage(request))
-
     async def _validate_withdrawal(self, request: AdmissionRequest) -> list[FieldError]:
         resolution = None if _is_unchanged("spec", request) else await self._resolve(request)
         return validate_withdrawal(request.object, request.old, resolution)
 
-    async def _validate_withdrawal_status(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_withdrawal_status(request.object, request.old, await self._resolve_storage(request))
-
-    async def _validate_waiver(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_waiver(request.object, request.old)
-
-    async def _validate_waiver_status(self, request: AdmissionRequest) -> list[FieldError]:
-        return validate_waiver_status(request.object)
-
     def _unit_handler(self) -> Handler:
-        validate = _make_handler("spec", self._validate_zone_unit)
+        validate = _make_handler("spec", _with_contract(validate_zone_unit, self._resolve_storage))
 
         async def handle(review: Mapping[str, Any]) -> dict[str, Any]:
-            request = parse_request(review)
-            if request.operation is not Operation.DELETE:
+            if parse_request(review).operation is not Operation.DELETE:
                 return await validate(review)
-            return await _handle_request(request, self._validate_unit_delete)
+            return await _handle_review(self._validate_unit_delete, review)
 
         return handle
 
@@ -378,16 +337,14 @@ def _make_handler(section: str | None, validate: Validator) -> Handler:
         errors = await validate(request)
         return deny(request, errors) if errors else allow(request.uid)
 
-    async def handle(review: Mapping[str, Any]) -> dict[str, Any]:
-        return await _handle_request(parse_request(review), respond)
-
-    return handle
+    return partial(_handle_review, respond)
 
 
-async def _handle_request(
-    request: AdmissionRequest, respond: Callable[[AdmissionRequest], Awaitable[dict[str, Any]]]
+async def _handle_review(
+    respond: Callable[[AdmissionRequest], Awaitable[dict[str, Any]]], review: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Call `respond` and turn a failed lookup into a retryable denial."""
+    request = parse_request(review)
     try:
         return await respond(request)
     except LookupUnavailableError as error:
@@ -400,16 +357,27 @@ async def _handle_request(
 def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:
     for extension in kinds:
         if extension.validate_spec is not None:
-            yield AdmissionHook(
-                extension.kind.ref, None, WRITES, _make_handler("spec", _adapt_validator(extension.validate_spec))
-            )
+            yield _spec_hook(extension.kind.ref, _adapt_validator(extension.validate_spec))
         if extension.validate_status is not None:
-            yield AdmissionHook(
-                extension.kind.ref,
-                "status",
-                UPDATES,
-                _make_handler("status", _adapt_validator(extension.validate_status)),
-            )
+            yield _status_hook(extension.kind.ref, _adapt_validator(extension.validate_status))
+
+
+def _spec_hook(ref: ResourceRef, validate: Validator, section: str | None = "spec") -> AdmissionHook:
+    return AdmissionHook(ref, None, WRITES, _make_handler(section, validate))
+
+
+def _status_hook(ref: ResourceRef, validate: Validator) -> AdmissionHook:
+    return AdmissionHook(ref, "status", UPDATES, _make_handler("status", validate))
+
+
+def _with_contract(
+    validate: Callable[[Manifest, Manifest | None, Resolution], list[FieldError]],
+    resolve: Callable[[AdmissionRequest], Awaitable[Resolution]],
+) -> Validator:
+    async def run(request: AdmissionRequest) -> list[FieldError]:
+        return validate(request.object, request.old, await resolve(request))
+
+    return run
 
 
 def _adapt_validator(validate: ObjectValidator) -> Validator:
