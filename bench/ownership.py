@@ -113,7 +113,7 @@ def _encode(entries: list[Entry]) -> Snapshot:
 
 def _decode(snapshot: Snapshot) -> Snapshot:
     return assemble_snapshot(
-        decode_manifest(snapshot.sealed.value), {page.digest: page.value for page in snapshot.pages}
+        decode_manifest(snapshot.encoded.value), {page.digest: page.value for page in snapshot.pages}
     )
 
 

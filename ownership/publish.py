@@ -65,10 +65,10 @@ async def remove_page(backend: Backend, owner: OwnerID, digest: Digest, layout: 
     return len(values)
 
 
-async def remove_manifest(backend: Backend, state: ZoneState, sealed: EncodedManifest, layout: Layout) -> None:
+async def remove_manifest(backend: Backend, state: ZoneState, encoded: EncodedManifest, layout: Layout) -> None:
     """Delete a manifest at every name where it was seen; raises BackendError."""
     for text in state.listing:
-        if text.value == sealed.value and Layout.of(text.name) is layout:
+        if text.value == encoded.value and Layout.of(text.name) is layout:
             await delete_and_verify(backend, text.name, text.value)
 
 
@@ -80,7 +80,7 @@ async def remove_empty_manifests(backend: Backend, owner: OwnerID) -> str:
     try:
         for layout in Layout:
             if snapshot := state.get_snapshot(owner, layout):
-                await remove_manifest(backend, state, snapshot.sealed, layout)
+                await remove_manifest(backend, state, snapshot.encoded, layout)
     except BackendError as error:
         return str(error)
     return ""
@@ -212,13 +212,13 @@ class Publisher:
         if self._backend.enumerates:
             name = owner_state_name(state.zone, self._owner, layout)
         seen = [text.value for text in listing if text.name == name]
-        await add_and_verify(self._backend, name, snapshot.sealed.value, seen)
+        await add_and_verify(self._backend, name, snapshot.encoded.value, seen)
 
     async def _confirm(self, snapshot: Snapshot, layout: Layout) -> CleanupResult:
         """Verify that the new snapshot is current, then delete superseded revisions."""
         state = await read_state(self._backend, (self._owner,))
         found = state.get_snapshot(self._owner, layout)
-        if found is None or found.sealed.digest != snapshot.sealed.digest:
+        if found is None or found.encoded.digest != snapshot.encoded.digest:
             raise OutcomeUnknownError(
                 f"{state.zone}: another revision of owner {quote(self._owner)} is current after publishing"
             )
@@ -228,8 +228,8 @@ class Publisher:
         """Return the owner's manifest values, plus invalid values that could belong to it."""
         texts = [text for text in listing if Layout.of(text.name) is layout]
         found = group_manifests(self._backend.zone, texts)
-        own = {sealed.value for sealed in found.manifests.get((self._owner, layout), ())}
+        own = {encoded.value for encoded in found.manifests.get((self._owner, layout), ())}
         others = {
-            sealed.value for (owner, _), each in found.manifests.items() if owner != self._owner for sealed in each
+            encoded.value for (owner, _), each in found.manifests.items() if owner != self._owner for encoded in each
         }
         return own | {text.value for text in texts if text.value not in others}

@@ -86,8 +86,8 @@ def unused_pages(predecessor: EncodedManifest, selected: EncodedManifest) -> tup
     return tuple(each for each in predecessor.manifest.pages if each not in kept)
 
 
-def _format_revision(sealed: EncodedManifest) -> str:
-    return f"revision {sealed.manifest.revision} ({sealed.digest[:12]})"
+def _format_revision(encoded: EncodedManifest) -> str:
+    return f"revision {encoded.manifest.revision} ({encoded.digest[:12]})"
 
 
 MAX_LISTINGS: Final = 6
@@ -210,16 +210,16 @@ def group_manifests(zone: Fqdn, listing: Sequence[TxtRecord]) -> Listing:
     for text in listing:
         name_hash = state_hash(text.name, zone) or ""
         try:
-            sealed = decode_manifest(text.value)
+            encoded = decode_manifest(text.value)
         except FormatError as error:
             ambiguities.append(Ambiguity(AmbiguityReason.INVALID_MANIFEST, None, f"{text.name}: {error}", name_hash))
             continue
-        owner = sealed.manifest.owner
+        owner = encoded.manifest.owner
         if name_hash not in {"", owner_hash(owner)}:
             detail = f"the manifest is stored at {text.name}, the name of another owner"
             ambiguities.append(Ambiguity(AmbiguityReason.INVALID_MANIFEST, owner, detail, name_hash))
         else:
-            manifests[owner, Layout.of(text.name)].append(sealed)
+            manifests[owner, Layout.of(text.name)].append(encoded)
     return Listing({key: tuple(each) for key, each in manifests.items()}, tuple(ambiguities))
 
 
@@ -240,14 +240,14 @@ async def _read_owners(
     return states, ambiguities
 
 
-async def read_snapshot(backend: Backend, sealed: EncodedManifest, layout: Layout) -> Snapshot:
+async def read_snapshot(backend: Backend, encoded: EncodedManifest, layout: Layout) -> Snapshot:
     """Fetch a manifest's pages and assemble the snapshot. Raises FormatError or BackendError."""
-    owner = sealed.manifest.owner
+    owner = encoded.manifest.owner
     values: dict[Digest, bytes] = {}
-    for digest in sealed.manifest.pages:
+    for digest in encoded.manifest.pages:
         name = page_name(backend.zone, owner, digest, layout)
         found = await backend.read_txt(name)
         values.update((digest, value) for value in found if compute_digest(value) == digest)
         if digest not in values and found:
             raise FormatError(f"{name}: no TXT value matches page digest {digest}")
-    return assemble_snapshot(sealed, values)
+    return assemble_snapshot(encoded, values)

@@ -174,7 +174,7 @@ def collect_findings(state: ZoneState, markers: Iterable[LegacyMarker]) -> Itera
             yield OwnershipFinding(True, UNCLEAR_CLAIM, claim.owner, detail)
     for (owner, _), each in state.snapshots.items():
         if each.chain.predecessors:
-            revisions = ", ".join(str(sealed.manifest.revision) for sealed in each.chain.predecessors)
+            revisions = ", ".join(str(encoded.manifest.revision) for encoded in each.chain.predecessors)
             yield OwnershipFinding(False, SUPERSEDED, owner, f"revisions awaiting cleanup: {revisions}")
         for entry in each.snapshot.entries:
             if not fits_zone(Fqdn(entry.name), state.zone):

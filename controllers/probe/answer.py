@@ -41,9 +41,9 @@ class AnswerKind(Enum):
     REFERRAL = "referral"  # the name is in a delegated child zone
     LAME = "lame"  # the server is not authoritative for the zone
     FAILED = "failed"  # an error RCODE or a malformed response
-    SILENT = "silent"  # the query timed out
+    NO_RESPONSE = "silent"  # the query timed out
     UNROUTABLE = "unroutable"  # this host has no route to the address
-    UNASKED = "unasked"  # the server was not queried
+    NOT_QUERIED = "unasked"  # the server was not queried
 
     @property
     def is_answer(self) -> bool:
@@ -92,15 +92,15 @@ class Answer:
         return self.outcome.name if self.rcode == "NOERROR" and not self.outcome.is_answer else self.rcode
 
 
-TIMED_OUT: Final = Answer(AnswerKind.SILENT, "TIMEOUT")
-DEADLINE_EXCEEDED: Final = Answer(AnswerKind.SILENT, "OVERDUE")
+TIMED_OUT: Final = Answer(AnswerKind.NO_RESPONSE, "TIMEOUT")
+DEADLINE_EXCEEDED: Final = Answer(AnswerKind.NO_RESPONSE, "OVERDUE")
 """The round's deadline expired, so it is unknown whether the server would have answered."""
 NO_ROUTE: Final = Answer(AnswerKind.UNROUTABLE, "UNREACHABLE")
 MALFORMED: Final = Answer(AnswerKind.FAILED, "MALFORMED")
 NOT_AUTHORITATIVE: Final = Answer(AnswerKind.LAME, "NOERROR")
 TOO_MANY: Final = Answer(AnswerKind.FAILED, "TOOMANY")
-NO_ADDRESS: Final = Answer(AnswerKind.UNASKED, "NOADDRESS")
-NOT_QUERIED: Final = Answer(AnswerKind.UNASKED, "NOTASKED")
+NO_ADDRESS: Final = Answer(AnswerKind.NOT_QUERIED, "NOADDRESS")
+NOT_QUERIED: Final = Answer(AnswerKind.NOT_QUERIED, "NOTASKED")
 
 
 def parse_answer(message: dns.message.Message, question: Question, zone: str) -> Answer:

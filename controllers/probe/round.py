@@ -56,10 +56,10 @@ class Server:
         """A label and placeholder answer for the addresses that are not queried, if any."""
         if not self.addresses:
             return self.name, Answer(
-                AnswerKind.UNASKED, self.incomplete_reason
+                AnswerKind.NOT_QUERIED, self.incomplete_reason
             ) if self.incomplete_reason else NO_ADDRESS
         return (
-            (f"{self.name} (other addresses)", Answer(AnswerKind.UNASKED, self.incomplete_reason))
+            (f"{self.name} (other addresses)", Answer(AnswerKind.NOT_QUERIED, self.incomplete_reason))
             if self.incomplete_reason
             else None
         )
@@ -111,7 +111,9 @@ class ProbeRound:
         """Whether a query timed out or a server could not be found, so that a retry may help."""
         if any(server.incomplete_reason == UNRESOLVED for server in self.servers) or not (self.servers or self.denied):
             return True
-        return any(answer.outcome is AnswerKind.SILENT for each in self.answers.values() for answer in each.values())
+        return any(
+            answer.outcome is AnswerKind.NO_RESPONSE for each in self.answers.values() for answer in each.values()
+        )
 
     def unqueried_servers(self) -> tuple[str, ...]:
         """Return the name servers that are listed in the apex NS records but were not queried."""
@@ -226,7 +228,7 @@ class _ServerProbe:
         if isinstance(reply, dns.message.Message):
             self._timeouts = 0
             return self._cache.intern(parse_answer(reply, question, self._zone))
-        if reply.outcome is AnswerKind.SILENT:
+        if reply.outcome is AnswerKind.NO_RESPONSE:
             self._timeouts, self._last_timeout = self._timeouts + 1, reply
         return reply
 

@@ -271,18 +271,18 @@ def _page_bytes(texts: Sequence[bytes]) -> int:
 class Snapshot:
     """One owner's entries at one revision. `entries` is sorted and `pages` is in manifest order."""
 
-    sealed: EncodedManifest
+    encoded: EncodedManifest
     pages: tuple[Page, ...]
     entries: tuple[Entry, ...]
 
     @property
     def owner(self) -> OwnerID:
-        return self.sealed.manifest.owner
+        return self.encoded.manifest.owner
 
 
-def assemble_snapshot(sealed: EncodedManifest, values: Mapping[Digest, bytes]) -> Snapshot:
+def assemble_snapshot(encoded: EncodedManifest, values: Mapping[Digest, bytes]) -> Snapshot:
     """Build a snapshot from a manifest and its page values. Raises FormatError if a page is missing or invalid."""
-    manifest = sealed.manifest
+    manifest = encoded.manifest
     pages: list[Page] = []
     remaining = manifest.entries
     for digest in manifest.pages:
@@ -299,7 +299,7 @@ def assemble_snapshot(sealed: EncodedManifest, values: Mapping[Digest, bytes]) -
         raise FormatError(
             f"manifest declares {manifest.entries} entries, but its pages have {manifest.entries - remaining}"
         )
-    return Snapshot(sealed, tuple(pages), _merge_entries(pages, manifest.owner))
+    return Snapshot(encoded, tuple(pages), _merge_entries(pages, manifest.owner))
 
 
 def next_snapshot(previous: Snapshot | None, owner: OwnerID, claims: Iterable[Entry], limit_bytes: int) -> Snapshot:
@@ -329,10 +329,10 @@ def _build_manifest(previous: Snapshot | None, owner: OwnerID, pages: Sequence[P
     digests = tuple(page.digest for page in pages)
     if previous is None:
         return Manifest(owner, 1, Digest(""), digests, entries)
-    revision = previous.sealed.manifest.revision
+    revision = previous.encoded.manifest.revision
     if revision == MAX_REVISION:
         raise SnapshotTooLargeError(f"owner {quote(owner)} has reached the maximum revision, {MAX_REVISION}")
-    return Manifest(owner, revision + 1, previous.sealed.digest, digests, entries)
+    return Manifest(owner, revision + 1, previous.encoded.digest, digests, entries)
 
 
 def _fits(manifest: Manifest, limit_bytes: int) -> bool:

@@ -35,7 +35,7 @@ async def write_standard_snapshot(backend: Backend, owner: OwnerID, *entries: En
     snapshot = next_snapshot(None, owner, entries, backend.txt_value_bytes)
     for page in snapshot.pages:
         await backend.add_txt(page_name(backend.zone, owner, page.digest), page.value, ())
-    await backend.add_txt(owner_state_name(backend.zone, owner), snapshot.sealed.value, ())
+    await backend.add_txt(owner_state_name(backend.zone, owner), snapshot.encoded.value, ())
 
 
 def mail_entry(owner: OwnerID, zone: str) -> Entry:
@@ -127,4 +127,4 @@ class BackendContract:
         assert commit.snapshot is not None
         for page in commit.snapshot.pages:
             assert len(page.value) <= backend.txt_value_bytes
-        assert len(commit.snapshot.sealed.value) <= backend.txt_value_bytes
+        assert len(commit.snapshot.encoded.value) <= backend.txt_value_bytes

@@ -55,7 +55,7 @@ METADATA = METADATA.filter(lambda found: not {"instance", "heritage"} & found.ke
 
 def decoded(snapshot: Snapshot) -> Snapshot:
     values = {page.digest: page.value for page in snapshot.pages}
-    return assemble_snapshot(decode_manifest(snapshot.sealed.value), values)
+    return assemble_snapshot(decode_manifest(snapshot.encoded.value), values)
 
 
 @st.composite
@@ -82,9 +82,9 @@ def test_entry_preserves_all_fields(owner: OwnerID, fqdn: Fqdn, member: Member, 
 def test_manifest_round_trips(owner: OwnerID, revision: int, previous: bytes, pages: int) -> None:
     digests = tuple(Digest(golden.sha(bytes([number]))) for number in range(pages))
     manifest = Manifest(owner, revision, Digest(previous.hex() if revision > 1 else ""), digests, 7 * pages)
-    sealed = encode_manifest(manifest)
-    assert decode_manifest(sealed.value) == sealed
-    assert sealed.manifest == manifest
+    encoded = encode_manifest(manifest)
+    assert decode_manifest(encoded.value) == encoded
+    assert encoded.manifest == manifest
 
 
 @given(snapshots(), st.data())
@@ -98,31 +98,31 @@ def test_randomly_corrupted_page_is_rejected(snapshot: Snapshot, data: st.DataOb
         return
     values = {each.digest: each.value for each in snapshot.pages} | {page.digest: changed}
     with pytest.raises(FormatError):
-        assemble_snapshot(snapshot.sealed, values)
+        assemble_snapshot(snapshot.encoded, values)
 
 
 def test_corrupted_manifest_is_rejected_or_changes_digest() -> None:
     """A different digest breaks the link from the next revision."""
-    sealed = encode_manifest(decode_manifest(golden.SECOND).manifest)
+    encoded = encode_manifest(decode_manifest(golden.SECOND).manifest)
     rng = random.Random(4)
-    for at in range(len(sealed.value)):
-        for octet in {rng.randrange(256) for _ in range(12)} - {sealed.value[at]}:
-            changed = sealed.value[:at] + bytes([octet]) + sealed.value[at + 1 :]
+    for at in range(len(encoded.value)):
+        for octet in {rng.randrange(256) for _ in range(12)} - {encoded.value[at]}:
+            changed = encoded.value[:at] + bytes([octet]) + encoded.value[at + 1 :]
             try:
                 found = decode_manifest(changed)
             except FormatError:
                 continue
-            assert found.manifest != sealed.manifest
-            assert found.digest != sealed.digest
+            assert found.manifest != encoded.manifest
+            assert found.digest != encoded.digest
 
 
 def test_bit_flip_at_any_page_offset_is_detected() -> None:
-    sealed = decode_manifest(golden.ONE)
-    digest = sealed.manifest.pages[0]
+    encoded = decode_manifest(golden.ONE)
+    digest = encoded.manifest.pages[0]
     for at in range(len(golden.ONE_PAGE)):
         changed = golden.ONE_PAGE[:at] + bytes([golden.ONE_PAGE[at] ^ 1]) + golden.ONE_PAGE[at + 1 :]
         with pytest.raises(FormatError):
-            assemble_snapshot(sealed, {digest: changed})
+            assemble_snapshot(encoded, {digest: changed})
 
 
 def make_entries(count: int, target: str = "ingress.example.net") -> list[Entry]:
@@ -134,11 +134,11 @@ def test_encoding_is_independent_of_process_and_entry_order() -> None:
     script = """
 from tests.ownership.test_codec import PROD, make_entries
 from ownership.codec.snapshot import next_snapshot
-print(next_snapshot(None, PROD, make_entries(900)[::-1], 3500).sealed.digest)
+print(next_snapshot(None, PROD, make_entries(900)[::-1], 3500).encoded.digest)
 """
     command = [sys.executable, "-W", "error", "-c", script]
     done = subprocess.run(command, capture_output=True, text=True, check=True, env={"PYTHONHASHSEED": "7"})
-    assert done.stdout.strip() == next_snapshot(None, PROD, make_entries(900), 3500).sealed.digest
+    assert done.stdout.strip() == next_snapshot(None, PROD, make_entries(900), 3500).encoded.digest
 
 
 def test_page_has_deterministic_gzip_header() -> None:
@@ -158,7 +158,7 @@ def test_page_at_decompressed_size_limit_is_accepted() -> None:
 def test_encoded_values_respect_backend_and_format_limits(limit: int, count: int) -> None:
     snapshot = next_snapshot(None, PROD, make_entries(count), limit)
     assert max(len(page.value) for page in snapshot.pages) <= min(limit, 3500)
-    assert len(snapshot.sealed.value) <= limit
+    assert len(snapshot.encoded.value) <= limit
     assert decoded(snapshot) == snapshot
 
 
@@ -239,7 +239,7 @@ def test_single_change_rewrites_one_page(at: int) -> None:
     ]
     after = next_snapshot(before, PROD, changed, 3500)
     assert len({page.digest for page in after.pages} - {page.digest for page in before.pages}) == 1
-    assert after.sealed.manifest.previous == before.sealed.digest
+    assert after.encoded.manifest.previous == before.encoded.digest
 
 
 def test_overflowing_page_is_split_in_two() -> None:
@@ -292,7 +292,7 @@ def test_fragmented_pages_are_repacked() -> None:
     for start in range(0, 2_000, 60):
         snapshot = next_snapshot(snapshot, PROD, [*snapshot.entries, *everything[start : start + 60]], 1200)
         snapshot = next_snapshot(snapshot, PROD, [each for each in snapshot.entries if each.name[18:20] != "77"], 1200)
-    assert len(snapshot.sealed.value) <= 1200
+    assert len(snapshot.encoded.value) <= 1200
     assert snapshot.entries == sorted_entries(each for each in everything if each.name[18:20] != "77")
 
 
@@ -312,4 +312,4 @@ def test_members_of_yields_one_member_per_record() -> None:
 
 
 def test_digest_has_expected_length() -> None:
-    assert len(next_snapshot(None, PROD, (), 3500).sealed.digest) == DIGEST_DIGITS
+    assert len(next_snapshot(None, PROD, (), 3500).encoded.digest) == DIGEST_DIGITS

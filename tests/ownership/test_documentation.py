@@ -45,9 +45,9 @@ def test_documented_commands_produce_documented_output(tmp_path: Path, monkeypat
 
 def test_documented_snapshot_decodes() -> None:
     found = values()
-    sealed = decode_manifest(found["_dnsweaver-state"])
+    encoded = decode_manifest(found["_dnsweaver-state"])
     page = decode_page(found["_dw-p"])
-    (entry,) = assemble_snapshot(sealed, {page.digest: page.value}).entries
+    (entry,) = assemble_snapshot(encoded, {page.digest: page.value}).entries
     assert (entry.name, entry.value) == golden.WWW
 
 
@@ -78,8 +78,8 @@ def test_documented_snapshot_decodes_with_standard_library() -> None:
 
 def test_documented_page_is_rejected_when_corrupted() -> None:
     found = values()
-    sealed, page = decode_manifest(found["_dnsweaver-state"]), found["_dw-p"]
+    encoded, page = decode_manifest(found["_dnsweaver-state"]), found["_dw-p"]
     digest = Digest(golden.sha(page))
     for at in range(len(page)):
         with pytest.raises(FormatError):
-            assemble_snapshot(sealed, {digest: page[:at] + bytes([page[at] ^ 3]) + page[at + 1 :]})
+            assemble_snapshot(encoded, {digest: page[:at] + bytes([page[at] ^ 3]) + page[at + 1 :]})

@@ -28,7 +28,7 @@ def pairs(snapshot: Snapshot) -> list[golden.Pair]:
 
 def test_empty_snapshot_has_no_entries() -> None:
     snapshot = read(golden.EMPTY)
-    assert (snapshot.owner, snapshot.sealed.manifest.revision, snapshot.entries) == ("prod", 1, ())
+    assert (snapshot.owner, snapshot.encoded.manifest.revision, snapshot.entries) == ("prod", 1, ())
 
 
 def test_single_entry_snapshot_decodes() -> None:

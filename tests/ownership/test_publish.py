@@ -117,7 +117,7 @@ def test_update_adds_and_removes_in_one_revision() -> None:
     commit = run(Publisher(FakeBackend(zone), PROD).update(make_entries(PROD, [3, 90]), make_entries(PROD, range(20))))
     assert published_entries(zone) == make_entries(PROD, [3, *range(20, 24), 90])
     assert commit.snapshot is not None
-    assert commit.snapshot.sealed.manifest.revision == 2
+    assert commit.snapshot.encoded.manifest.revision == 2
 
 
 def test_remove_writes_nothing_when_owner_has_no_snapshot() -> None:
@@ -354,8 +354,8 @@ def test_publish_extends_history_written_by_another_program() -> None:
         zone.put(golden.page_at("prod", each), each)
     commit = run(Publisher(FakeBackend(zone), PROD).add(make_entries(PROD, [1])))
     assert commit.snapshot is not None
-    assert commit.snapshot.sealed.manifest.revision == 4
-    assert commit.snapshot.sealed.manifest.previous == golden.sha(golden.THIRD)
+    assert commit.snapshot.encoded.manifest.revision == 4
+    assert commit.snapshot.encoded.manifest.previous == golden.sha(golden.THIRD)
     assert [each.name for each in run(read_state(FakeBackend(zone))).get_entries(PROD)] == [
         golden.MAIL[0],
         f"_dnsweaver.host-001.{ZONE}",

@@ -54,7 +54,7 @@ async def test_published_snapshot_is_visible_to_dns_queries(primary: Primary) ->
     commit = await Publisher(primary.backend(), PROD).publish(claims)
     assert commit.snapshot is not None
     assert len(commit.snapshot.pages) > 4
-    assert await primary.query(golden.SHARED_STATE) == [commit.snapshot.sealed.value]
+    assert await primary.query(golden.SHARED_STATE) == [commit.snapshot.encoded.value]
     for page in commit.snapshot.pages:
         assert await primary.query(golden.page_at("prod", page.value)) == [page.value]
     assert await published_entries(primary, PROD) == claims
@@ -67,14 +67,14 @@ async def test_publish_deletes_superseded_revisions(primary: Primary) -> None:
     assert first.snapshot is not None
     assert second.snapshot is not None
     assert (second.cleanup.manifests, second.cleanup.incomplete_reason) == (1, "")
-    assert await primary.query(golden.SHARED_STATE) == [second.snapshot.sealed.value]
+    assert await primary.query(golden.SHARED_STATE) == [second.snapshot.encoded.value]
     kept = {page.digest for page in second.snapshot.pages}
     for page in first.snapshot.pages:
         there = await primary.query(golden.page_at("prod", page.value))
         assert there == ([page.value] if page.digest in kept else [])
     emptied = await publisher.remove(make_entries(PROD, 100, 40))
     assert emptied.snapshot is not None
-    assert await primary.query(golden.SHARED_STATE) == [emptied.snapshot.sealed.value]
+    assert await primary.query(golden.SHARED_STATE) == [emptied.snapshot.encoded.value]
 
 
 @pytest.mark.slow
@@ -224,8 +224,8 @@ async def test_differently_split_txt_values_are_read_and_deleted(tmp_path: Path)
         async with run_primary(kind, tmp_path / kind, zone) as primary:
             commit = await Publisher(primary.backend(), PROD).publish(make_entries(PROD, 1))
             assert commit.snapshot is not None
-            assert commit.snapshot.sealed.manifest.previous == golden.sha(golden.EMPTY)
-            assert await primary.query(golden.SHARED_STATE) == [commit.snapshot.sealed.value]
+            assert commit.snapshot.encoded.manifest.previous == golden.sha(golden.EMPTY)
+            assert await primary.query(golden.SHARED_STATE) == [commit.snapshot.encoded.value]
 
 
 async def test_requests_without_valid_tsig_are_rejected(primary: Primary) -> None:

@@ -84,7 +84,7 @@ async def test_lost_query_is_retried_until_timeout() -> None:
     ):
         assert (await lookup(at, 0.4)).values == {"192.0.2.1"}
         assert len({query.id for query in server.queries}) == 3
-        assert (await lookup(at, 0.04)).outcome is AnswerKind.SILENT
+        assert (await lookup(at, 0.04)).outcome is AnswerKind.NO_RESPONSE
     assert len(server.queries) == 6
 
 
@@ -124,7 +124,7 @@ async def test_query_is_retried_without_edns_after_formerr() -> None:
 
 async def test_truncated_response_times_out_when_tcp_is_unavailable() -> None:
     async with scripted(lambda query, _: [answer(query, flags=dns.flags.AA | dns.flags.TC).to_wire()]) as (at, _):
-        assert (await lookup(at, 0.6)).outcome is AnswerKind.SILENT
+        assert (await lookup(at, 0.6)).outcome is AnswerKind.NO_RESPONSE
 
 
 @asynccontextmanager

@@ -95,8 +95,8 @@ async def test_queries_past_round_deadline_are_reported_as_unavailable(
     assert found.ended_s - found.started_s < 6.0
     assert found.errors == ("the probe timed out after 3 s, before all servers had answered",)
     answers = [found.answers_for(Question(f"n{number}.shop.test", A))[0][1] for number in range(800)]
-    assert {each.outcome for each in answers} == {AnswerKind.DATA, AnswerKind.SILENT}
-    assert {each.code for each in answers if each.outcome is AnswerKind.SILENT} == {"OVERDUE"}
+    assert {each.outcome for each in answers} == {AnswerKind.DATA, AnswerKind.NO_RESPONSE}
+    assert {each.code for each in answers if each.outcome is AnswerKind.NO_RESPONSE} == {"OVERDUE"}
     desired = DesiredRecordSet(Fqdn("n799.shop.test"), RecordType.A, frozenset({"192.0.2.1"}), 60, ())
     late = compare_records(desired, found.answers_for(Question("n799.shop.test", A)), require_all=True)
     assert late.programmed.reason is Reason.PROVIDER_UNAVAILABLE

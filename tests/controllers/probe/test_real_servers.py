@@ -82,7 +82,7 @@ async def test_unresponsive_server_does_not_affect_other_servers(tmp_path: Path)
             servers = [Server("here", (peer.address,)), Server("gone", (silent,))]
             questions = [Question(f"n{number}.shop.test", dns.rdatatype.A) for number in range(20)]
             found = await probe(ZONE, servers, questions, NetworkDnsClient(), 0.4)
-    assert {answer.outcome for answer in found[silent].values()} == {AnswerKind.SILENT}
+    assert {answer.outcome for answer in found[silent].values()} == {AnswerKind.NO_RESPONSE}
     assert len(found[silent]) == len(found[peer.address]) == 22
     assert {found[peer.address][each].outcome for each in questions} == {AnswerKind.NO_NAME}
 

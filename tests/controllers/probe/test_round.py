@@ -46,7 +46,7 @@ async def test_server_without_address_gets_placeholder_answers() -> None:
     replies = {name: (answer.outcome, answer.rcode) for name, answer in found.answers_for(WWW)}
     assert replies == {
         "ns1.shop.test": (AnswerKind.DATA, "NOERROR"),
-        "gone.example": (AnswerKind.UNASKED, "NOADDRESS"),
+        "gone.example": (AnswerKind.NOT_QUERIED, "NOADDRESS"),
     }
     assert [answer.rcode for _, answer in found.apex(dns.rdatatype.SOA)] == ["NOADDRESS", "NOERROR"]
     assert found.answers_for(Question("other.shop.test", dns.rdatatype.A)) == []
@@ -60,7 +60,9 @@ async def test_all_servers_are_reported_when_none_has_an_address() -> None:
     ]
 
 
-@pytest.mark.parametrize(("outcome", "incomplete"), [(each, each is AnswerKind.SILENT) for each in AnswerKind], ids=str)
+@pytest.mark.parametrize(
+    ("outcome", "incomplete"), [(each, each is AnswerKind.NO_RESPONSE) for each in AnswerKind], ids=str
+)
 def test_round_is_incomplete_after_timeout_or_failed_lookup(outcome: AnswerKind, incomplete: bool) -> None:
     here, there = Address("192.0.2.1"), Address("192.0.2.2")
     question = Question("shop.test", dns.rdatatype.SOA)
@@ -157,7 +159,7 @@ async def test_repeated_timeouts_skip_remaining_queries() -> None:
     found = await run_round(network, ProbePlan(ZONE, names, name_servers=(Address(ONE),)))
     assert network.count <= MAX_IN_FLIGHT + 8, "only queries already in flight may be sent"
     results = [found.answers_for(Question(f"n{number}.shop.test", dns.rdatatype.A)) for number in range(200)]
-    assert {answer.outcome for replies in results for _, answer in replies} == {AnswerKind.SILENT}
+    assert {answer.outcome for replies in results for _, answer in replies} == {AnswerKind.NO_RESPONSE}
     assert all(results)
 
 
