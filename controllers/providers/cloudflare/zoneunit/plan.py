@@ -22,7 +22,9 @@ from controllers.providers.cloudflare.zoneunit.state import (
     DesiredRecordSet,
     RecordIntent,
 )
+from controllers.providers.shared.dangling import DANGLING, find_dangling
 from kube.objects import ObjectKey
+from zonemodel.name import Fqdn, WireName, relative_to, wire_labels
 from zonemodel.records import RecordType
 
 
@@ -30,6 +32,7 @@ class ObservedRecords:
     """A zone's records indexed by ID and name. `listed_at` is Cloudflare's server time."""
 
     def __init__(self, records: Sequence[CloudflareRecord], listed_at: datetime) -> None:
+        self.records = records
         self.listed_at = listed_at
         self._hidden: frozenset[str] = frozenset()
         self._by_id = {record.id: record for record in records}
@@ -158,6 +161,19 @@ def reject_type_conflicts(plans: Sequence[ItemPlan], observed: ObservedRecords) 
         if all(new is old for new, old in zip(blocked, results, strict=True)):
             return results
         results = blocked
+
+
+def reject_dangling(plans: Sequence[ItemPlan], observed: ObservedRecords, domain: Fqdn) -> list[ItemPlan]:
+    """Block each CNAME that would replace working records but leads nowhere."""
+
+    def target(record: CloudflareRecord) -> str | None:
+        if record.type != RecordType.CNAME or not record.values:
+            return None
+        return b".".join(wire_labels(WireName(record.values[0]))).decode()
+
+    published = ((relative_to(Fqdn(each.name), domain), each.type, target(each)) for each in observed.records)
+    dangling = find_dangling([plan.item.source for plan in plans if plan.change], published, domain)
+    return [block_plan(plan, DANGLING) if plan.item.key in dangling else plan for plan in plans]
 
 
 def types_conflict(first: RecordType, second: RecordType) -> bool:

@@ -39,6 +39,7 @@ from controllers.providers.cloudflare.zoneunit.plan import (
     RecordSetState,
     couple_replacements,
     plan_item,
+    reject_dangling,
     reject_duplicates,
     reject_type_conflicts,
     types_conflict,
@@ -47,6 +48,7 @@ from controllers.providers.cloudflare.zoneunit.state import DesiredRecordSet, In
 from controllers.providers.shared.status import ItemResult, invalid_item_result
 from controllers.runtime.metrics import DRIFT_REPAIRS
 from kube.objects import ObjectKey
+from zonemodel.name import Fqdn
 
 MAX_CHANGES_PER_REQUEST: Final = 200
 """Keeps the persisted intents small. A single RecordSet may exceed this limit."""
@@ -187,6 +189,7 @@ class RecordSetSyncer:
             _enforce_batch_limit(each, self.remote_zone.batch_limit)
             for each in reject_type_conflicts(reject_duplicates(plans), observed)
         ]
+        plans = reject_dangling(plans, observed, Fqdn(self.remote_zone.name))
         if self.registry is not None:
             plans = await self.registry.publish(couple_replacements(plans))
         rejected = {each.item.key for each in plans if (found := self._rejection(each)) and self.now < found.until}

@@ -20,7 +20,6 @@ from controllers.api.patch import PatchOperation, resource_version_precondition
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import ZoneHeader, in_zone_name_servers, without_addresses
-from controllers.providers.hosted.zoneunit.dangling import reject_dangling_replacements
 from controllers.providers.hosted.zoneunit.snapshot import (
     DesiredRecordSets,
     PagePlan,
@@ -35,6 +34,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     desired_entries,
     infer_page_count,
     needs_base,
+    reject_dangling_replacements,
 )
 from controllers.providers.hosted.zoneunit.ttl_history import build_annotations
 from controllers.providers.hosted.zoneunit.view import (

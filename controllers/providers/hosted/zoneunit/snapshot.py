@@ -7,14 +7,16 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from itertools import chain
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult
 from controllers.api.replacement import find_replacements, involves_cname
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.parameters import ZoneHeader
+from controllers.providers.shared.dangling import DANGLING_TARGET, find_dangling
 from controllers.providers.shared.reporter import Debouncer
 from controllers.providers.shared.view import ItemCache
 from kube.objects import ObjectKey
@@ -144,6 +146,23 @@ class SnapshotContent:
     """The invalid replacement of each terminating RecordSet whose records are kept."""
     names: tuple[frozenset[str], ...] = ()
     """The owner names in each part."""
+
+
+def reject_dangling_replacements(
+    parts: tuple[DesiredRecordSets, ...], base: SnapshotEntries, domain: Fqdn, hosts: NameServerHosts
+) -> tuple[DesiredRecordSets, ...]:
+    """Mark each CNAME that would replace working records but leads nowhere as invalid, which keeps those records."""
+    sources = [item.source for items in parts for item in items if item.entry or item.source.deletion_requested]
+    records = (
+        (key.name, key.type, each.record.cname.target if each.record.cname else None) for key, each in base.items()
+    )
+    dangling = find_dangling(sources, chain(records, ((host, RecordType.A, None) for host in hosts)), domain)
+    if not dangling:
+        return parts
+    return tuple(
+        tuple(replace(item, entry=None, error=DANGLING_TARGET) if item.key in dangling else item for item in items)
+        for items in parts
+    )
 
 
 def needs_base(parts: Iterable[DesiredRecordSets], frozen: bool, hosts: NameServerHosts = frozenset()) -> bool:

@@ -11,7 +11,6 @@ from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, ConditionStatus, Reason, condition_false
 from controllers.api.replacement import replacement_blocked
-from controllers.providers.hosted.zoneunit.dangling import DANGLING_TARGET
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
@@ -23,6 +22,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     changed_keys,
 )
 from controllers.providers.hosted.zoneunit.view import ManifestObject, PublishAction, PublishDecision
+from controllers.providers.shared.dangling import DANGLING_TARGET
 from controllers.providers.shared.status import ItemResult, ZoneResult, invalid_item_result
 from kube.objects import ObjectKey
 from kube.text import format_list

@@ -26,7 +26,9 @@ from controllers.providers.route53.codec import (
 )
 from controllers.providers.route53.contract import AdoptionMatch, parse_adoption
 from controllers.providers.route53.zoneunit.state import DesiredRecordSet, RecordSetState
+from controllers.providers.shared.dangling import DANGLING, find_dangling
 from kube.objects import ObjectKey
+from zonemodel.name import Fqdn, relative_to
 
 
 class ItemAction(Enum):
@@ -103,6 +105,7 @@ def plan_items(
     # Plan deletions first, because their replacements are created in the same batch.
     ordered = sorted(desired, key=lambda each: not each.source.deletion_requested)
     predecessors = {key: each.old for each in find_replacements(item.source for item in ordered) for key in each.new}
+    dangling = _find_dangling(ordered, observed) if predecessors else ()
     for item in ordered:
         current = _applicable_state(record_states.get(item.key), zone_id, item.record_key)
         existing = () if item.record_key in vacated else observed.get(item.record_key, ())
@@ -116,8 +119,22 @@ def plan_items(
             in_use.add(item.record_key)
             replaces = any(plans[key].changes for key in predecessors.get(item.key, ()))
             plan = _plan_sync(item, current, existing, RecordSetState(zone_id, item.record_key), replaces=replaces)
+            if replaces and item.key in dangling:
+                plan = _skip(item, current, DANGLING)
         plans[item.key] = plan
     return plans
+
+
+def _find_dangling(desired: Iterable[DesiredRecordSet], observed: ObservedRecords) -> set[ObjectKey]:
+    def target(record: Route53Record) -> str | None:
+        values = (
+            record.content.values if record.key.type == "CNAME" and isinstance(record.content, RecordValues) else ()
+        )
+        return next((each for each in values if isinstance(each, str)), None)
+
+    domain = Fqdn(next((key.name for key in observed if key.type == "SOA"), ""))
+    published = ((relative_to(Fqdn(key.name), domain), key.type, target(each[0])) for key, each in observed.items())
+    return find_dangling([item.source for item in desired], published, domain)
 
 
 def couple_replacements(

@@ -6,13 +6,13 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.zoneunit.dangling import reject_dangling_replacements
 from controllers.providers.hosted.zoneunit.snapshot import (
     DEFAULT_TTL_S,
     Disposition,
     RecordKey,
     build_content,
     needs_base,
+    reject_dangling_replacements,
 )
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, single_item
 from tests.controllers.providers.hosted.harness import item
