@@ -7,12 +7,14 @@ Select one provider with `-k`, for example `pytest tests/conformance -k route53`
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 import dns.rdata
 import pytest
 
 from controllers.api.group import CORE_FINALIZER, PROVIDERS, RECORD_SETS
-from kube.errors import Invalid
+from controllers.core.zoneunit.writer import ZoneUnitWriter
+from kube.errors import Conflict, Invalid
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
@@ -309,6 +311,59 @@ def test_rejected_replacement_keeps_the_old_records(
             case.remove(new)
         harness.wait_until_deleted(old)
         assert history == [[NEW] if corrected else []]
+
+
+@clouds
+def test_cname_replaces_addresses_only_once_it_resolves(harness: Harness, case: Scenario) -> None:
+    old, new = contender(case, 0, OLD), contender(case, 1, case.fqdn("hop"))
+    case.publish(case.zone, old, case.record_set("hop", "CNAME", {"target": case.fqdn("foreign")}))
+    harness.apply(new)
+    harness.delete(old)
+    case.expect(new, "False/ProviderInvalidRequest")
+    case.expect(old, "False/ProviderChangeDeferred")
+    assert served(case) == [OLD]
+
+    case.set_addresses("foreign", FOREIGN)
+    case.reconcile()
+    case.wait_until_programmed(new)
+    assert served(case) == [case.fqdn("hop")]
+    case.set_addresses("foreign")
+
+
+@pytest.mark.parametrize("provider", ["hosted"])
+@pytest.mark.parametrize("split", [False, True])
+def test_handover_survives_failed_zone_unit_writes(
+    harness: Harness, case: Scenario, monkeypatch: pytest.MonkeyPatch, split: bool
+) -> None:
+    if split:
+        monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 1)
+        monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_SHARED_PART_BYTES", 0)
+    old = case.a("www", OLD), case.record_set("www", "AAAA", {"addresses": ["2001:db8::1"]})
+    case.publish(case.zone, *old)
+    patch, marks = ZoneUnitWriter._patch, list[bool]()
+
+    async def fail(self: ZoneUnitWriter, zone: Any, unit: Any, spec: Any, *, mark: bool = False) -> None:
+        if any(item.cname and item.cname.target == "rejected.test" for item in spec.record_sets):
+            raise Invalid("rejected")
+        if marks == [True]:
+            marks.append(mark)
+            raise Conflict("interrupted")
+        await patch(self, zone, unit, spec, mark=mark)
+        if any(item.deletion_requested for item in spec.record_sets):
+            marks.append(mark)
+
+    monkeypatch.setattr(ZoneUnitWriter, "_patch", fail)
+    new = contender(case, 1, "rejected.test")
+    harness.apply(new)
+    harness.delete(*old)
+    case.expect(new, "Unknown/ReconcileError", condition="Accepted")
+    assert not marks, "no deletion may be requested"
+    for each in old:
+        case.expect(each, "Unknown/Reconciling", condition="Accepted")
+
+    case.publish(contender(case, 1, "example.net"))
+    case.remove(*old)
+    assert marks[0] is split, "providers must wait for the second part"
 
 
 @all_providers

@@ -46,7 +46,13 @@ from controllers.core.zoneunit.guard import (
     find_changes,
 )
 from controllers.core.zoneunit.inputs import Resolution, ZoneInputs, class_key_of, contracts_of
-from controllers.core.zoneunit.parts import MergedZoneUnit, WriteFailure, assign_parts, item_matches_claim
+from controllers.core.zoneunit.parts import (
+    MergedZoneUnit,
+    WriteFailure,
+    assign_parts,
+    blocked_members,
+    item_matches_claim,
+)
 from kube.objects import ObjectKey
 from zonemodel.records import RecordType
 
@@ -232,31 +238,30 @@ def apply_finalizer_failures(composition: Composition, finalizer_failures: Mappi
     composition = replace(composition, record_results={**composition.record_results, **updates})
     if composition.parts is None:
         return composition
-    before = composition.current.items
-    reverted = set(finalizer_failures)
-    desired = [item for spec in composition.parts.values() for item in spec.record_sets]
-    # A deletion waits for its replacement. Some Providers make NS exclusive, like CNAME.
-    for replacement in find_replacements(desired, lambda *types: involves_cname(*types) or RecordType.NS in types):
-        added = set(replacement.new) - before.keys()
-        if not added.isdisjoint(finalizer_failures):
-            reverted.update(added, replacement.old)
-    parts: dict[int, ZoneUnitSpec] = {}
-    for part, spec in composition.parts.items():
-        candidates = (before.get(item.key) if item.key in reverted else item for item in spec.record_sets)
-        items = tuple(item for item in candidates if item is not None)
-        if items or part == 0 or part in composition.current.part_of.values():
-            parts[part] = spec.model_copy(update={"record_sets": items})
+    current = composition.current
+    blocked = blocked_members(current.find_handovers(composition.parts.values()), finalizer_failures)
+    reverted = {*finalizer_failures, *blocked}
+    specs = {part: current.revert(spec, reverted) for part, spec in composition.parts.items()}
+    parts = {
+        part: spec for part, spec in specs.items() if spec.record_sets or not part or part in current.part_of.values()
+    }
     return replace(composition, parts=parts)
 
 
 def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
     """Report ReconcileError on the claims whose changes could not be written to the ZoneUnit."""
     results, zone_result = dict(composition.record_results), composition.zone_result
+    parts = composition.parts or {}
+    handovers = composition.current.find_handovers(parts.values())
     for part, failure in write_failures.items():
-        spec = (composition.parts or {})[part]
-        for key in failure.unwritten_claims(spec.record_sets):
-            if key in results:
-                results[key] = condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key))
+        spec = parts[part]
+        unwritten = results.keys() & failure.unwritten_claims(spec.record_sets)
+        results |= {key: condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key)) for key in unwritten}
+        for key, blocker in (
+            blocked_members(handovers, unwritten) | blocked_members(handovers, failure.errors)
+        ).items():
+            if key in results and key in composition.current.items:
+                results[key] = condition_unknown(Reason.RECONCILING, replacement_blocked(blocker).message)
         if part == 0 and (failure.stored is None or failure.stored.zone != spec.zone):
             zone_result = condition_unknown(Reason.RECONCILE_ERROR, failure.message)
     return replace(composition, record_results=results, zone_result=zone_result)
@@ -610,9 +615,8 @@ def _is_generated(claim: RecordSet) -> bool:
 
 
 def _source(claim: RecordSet) -> tuple[str, ...]:
-    """Identify a RecordSet's namespace and DNS name, and the endpoint that it was generated for, if any."""
-    owner = (claim.meta.labels.get(label, "") for label in (OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL))
-    return claim.meta.namespace, claim.spec.name, *owner
+    """Identify a RecordSet's namespace and DNS name, and the namespace of the endpoints that share it, if any."""
+    return claim.meta.namespace, claim.spec.name, claim.meta.labels.get(OWNER_NAMESPACE_LABEL, "")
 
 
 def _is_composed(claim: RecordSet, item: UnitRecordSet) -> bool:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from controllers.api.record_set import RecordSet
+from controllers.api.replacement import Replacement, find_replacements, involves_cname
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.errors import KubeError, TooLarge
 from kube.objects import ObjectKey
@@ -75,11 +76,29 @@ class MergedZoneUnit:
         """Return a copy with the given items replaced."""
         return replace(self, items={**self.items, **changed})
 
+    def find_handovers(self, specs: Iterable[ZoneUnitSpec]) -> list[Replacement]:
+        """Return the replacements that writing `specs` would start, with only the added items as `new`."""
+        items = (item for spec in specs for item in spec.record_sets)
+        # Some Providers make NS exclusive, like CNAME.
+        found = find_replacements(items, lambda *types: involves_cname(*types) or RecordType.NS in types)
+        added = (replace(each, new=tuple(key for key in each.new if key not in self.items)) for each in found)
+        return [each for each in added if each.new]
+
+    def revert(self, spec: ZoneUnitSpec, keys: Collection[ObjectKey]) -> ZoneUnitSpec:
+        """Return `spec` without its changes to the given items."""
+        items = (self.items.get(item.key) if item.key in keys else item for item in spec.record_sets)
+        return spec.model_copy(update={"record_sets": tuple(filter(None, items))}) if keys else spec
+
     def is_deleted(self, key: ObjectKey) -> bool:
         """Return whether the provider has observed the item's deletion request and removed its result."""
         return (
             self.items[key].deletion_requested and key not in self.results and self.part_of[key] in self.observed_parts
         )
+
+
+def blocked_members(handovers: Iterable[Replacement], failed: Collection[ObjectKey]) -> dict[ObjectKey, ObjectKey]:
+    """Map each member of a handover that cannot proceed to its `failed` successor."""
+    return {key: new for each in handovers for new in each.new if new in failed for key in each.members}
 
 
 _COPIED_FIELDS: Final = ("name", "type", "ttl", *RecordBodies.model_fields)
@@ -140,7 +159,8 @@ def assign_parts(
         else:
             additions.append(item)
     # A replacement joins the part of the item that it replaces, even a full one, so that one write carries both.
-    vacated = {item.name: part for part in sorted(parts) for item in parts[part] if item.deletion_requested}
+    # If there are several, it joins the one that is written first, so that its rejection can still stop the others.
+    vacated = {item.name: part for part in sorted(parts)[::-1] for item in parts[part] if item.deletion_requested}
     changed = {part for part, members in parts.items() if members}
     parts |= {spec.part: list(spec.record_sets) for spec in unchanged if spec.record_sets}
     for part in changed | _first_fit(additions, parts, vacated):

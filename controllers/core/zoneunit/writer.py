@@ -7,8 +7,10 @@ rather than a wrong write.
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 import structlog
@@ -28,7 +30,7 @@ from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.parts import WriteFailure, errors_by_claim, fallback_specs
+from controllers.core.zoneunit.parts import WriteFailure, blocked_members, errors_by_claim, fallback_specs
 from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, NotFound, TooLarge
@@ -122,24 +124,37 @@ class ZoneUnitWriter:
         """Create and update parts, then prune unneeded ones. Return the rejected writes by part number."""
         existing = {unit.spec.part: unit for unit in inputs.units}
         write_failures: dict[int, WriteFailure] = {}
-        marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}
-        needs_mark = len(set(_find_dynamic_changes(inputs, composition).values())) > 1
-        for part, spec in (composition.parts or {}).items():
+        marked: set[ObjectKey] = set()
+        changed = {part: spec for part, spec in (composition.parts or {}).items() if _differs(existing.get(part), spec)}
+        current = composition.current
+        handovers = current.find_handovers(changed.values())
+        part_of = {item.key: part for part, spec in changed.items() if handovers for item in spec.record_sets}
+        needs_mark = len(set(_find_dynamic_changes(inputs, composition).values())) > 1 or any(
+            part_of[key] != part_of[each.new[0]] for each in handovers for key in each.members
+        )
+        unwritten: set[ObjectKey] = set()
+        for part, desired in changed.items():
             unit = existing.get(part)
+            spec = current.revert(desired, blocked_members(handovers, unwritten))
+            write = partial(self._write, inputs, unit, marked if needs_mark else None)
             try:
-                if unit is None:
-                    await self._create(inputs, part, spec)
-                elif unit.spec != spec or _needs_finalizer(unit.meta):
-                    await self._patch(inputs.key, unit, spec, mark=needs_mark)
-                    if needs_mark:
-                        marked.add(unit.key)
-                        needs_mark = False
+                await write(spec)
             except (TooLarge, Invalid) as error:
-                errors = errors_by_claim(error, spec)
-                stored = await self._write_fallback(inputs, unit, spec, errors)
-                write_failures[part] = WriteFailure(part, error, stored, errors)
+                failure = WriteFailure(part, error, unit.spec if unit else None, errors_by_claim(error, spec))
+                old = unit.spec if unit else spec.model_copy(update={"record_sets": ()})
+                for reduced in fallback_specs(old, spec, failure.errors):
+                    omitted = set(replace(failure, stored=reduced).unwritten_claims(spec.record_sets))
+                    fallback = current.revert(reduced, blocked_members(handovers, omitted))
+                    with suppress(TooLarge, Invalid):
+                        if unit or fallback.record_sets or part == 0:  # Only part 0 is needed when it is empty.
+                            await write(fallback)
+                            failure = replace(failure, stored=fallback)
+                        break
+                write_failures[part] = failure
+                unwritten.update(failure.unwritten_claims(spec.record_sets))
         for unit in inputs.units:
             await self._prune_part(inputs.key, unit, composition)
+        marked.update(unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations)
         for namespace, name in marked:
             with suppress(NotFound):
                 patch = {"metadata": {"annotations": {WRITE_IN_PROGRESS: None}}}
@@ -211,24 +226,16 @@ class ZoneUnitWriter:
             raise _as_conflict(error) from error
         self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
-    async def _write_fallback(
-        self, inputs: ZoneInputs, unit: ZoneUnit | None, spec: ZoneUnitSpec, rejected: Collection[ObjectKey]
-    ) -> ZoneUnitSpec | None:
-        """Write the first fallback spec that the API accepts. Return the stored spec, or None if the part is
-        missing.
-        """
-        old = unit.spec if unit is not None else spec.model_copy(update={"record_sets": ()})
-        for fallback in fallback_specs(old, spec, rejected):
-            # Skip a write that changes nothing, except to create part 0, which is needed even when empty.
-            if fallback == old and (unit is not None or spec.part):
-                break
-            with suppress(TooLarge, Invalid):
-                if unit is None:
-                    await self._create(inputs, spec.part, fallback)
-                else:
-                    await self._patch(inputs.key, unit, fallback)
-                return fallback
-        return unit.spec if unit is not None else None
+    async def _write(
+        self, inputs: ZoneInputs, unit: ZoneUnit | None, marked: set[ObjectKey] | None, spec: ZoneUnitSpec
+    ) -> None:
+        """Create or update a part. If `marked` is an empty set, also mark the write as in progress and add the part."""
+        if unit is None:
+            await self._create(inputs, spec.part, spec)
+        elif _differs(unit, spec):
+            await self._patch(inputs.key, unit, spec, mark=marked == set())
+            if marked is not None and not marked:
+                marked.add(unit.key)
 
     async def _delete(self, zone: ObjectKey, unit: ZoneUnit) -> None:
         if await delete_unchanged(self._client, ZONE_UNITS, unit.meta):
@@ -307,6 +314,10 @@ def _find_dynamic_changes(inputs: ZoneInputs, composition: Composition) -> dict[
         for item in spec.record_sets
         if item.key in dynamic and item.allowed is not False and item != composition.current.items.get(item.key)
     }
+
+
+def _differs(unit: ZoneUnit | None, spec: ZoneUnitSpec) -> bool:
+    return unit is None or unit.spec != spec or _needs_finalizer(unit.meta)
 
 
 def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:

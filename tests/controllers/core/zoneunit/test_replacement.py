@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import OWNER_NAME_LABEL
+from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, compose
 from controllers.core.zoneunit.parts import assign_parts, build_item
@@ -41,9 +41,11 @@ def test_successor_joins_the_part_of_its_predecessor() -> None:
     assert assign_parts([old, new], {old.key: 3}) == {0: [], 3: [new, old]}
 
 
-def test_generated_addresses_stay_until_their_cname_is_admitted() -> None:
-    generated = {"labels": {OWNER_NAME_LABEL: "shop"}}
-    old, new = record_set("old", metadata=deleting(**generated)), record_set("new", metadata=generated, **CNAME)
+@pytest.mark.parametrize("endpoint", ["shop", "renamed"])
+def test_generated_addresses_stay_until_their_cname_is_admitted(endpoint: str) -> None:
+    labels = {OWNER_NAMESPACE_LABEL: "team", OWNER_NAME_LABEL: "shop"}
+    old = record_set("old", metadata=deleting(labels=labels))
+    new = record_set("new", metadata={"labels": labels | {OWNER_NAME_LABEL: endpoint}}, **CNAME)
     ipv6 = record_set("ipv6", **AAAA)
     before = step(None, OLD, ipv6)
     assert deletions(step(before, old, ipv6, new)) == {"old": False, "ipv6": False}
