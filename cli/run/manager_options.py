@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final
 import typer
 
 from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
+from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
 from controllers.apps.shared.hostnames import split_list
 from controllers.providers.registration import (
     EnabledProvider,
@@ -153,6 +154,8 @@ def _flag(name: str) -> str:
 def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]:
     text = "Namespace for generated RecordSets. Default: the namespace of each EndpointRecordSet."
     yield _option("endpoint_recordset_namespace", "", text)
+    text = "Seconds to keep the records of a removed hostname, so that another source can take it over."
+    yield _option("endpoint_deletion_delay", DELETION_DELAY_S, text)
     yield from (
         _option(f"{source.name}_source_enabled", source.name in default_sources, source.help) for source in SOURCES
     )
@@ -165,5 +168,8 @@ def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
     sources = frozenset(source.name for source in SOURCES if values[f"{source.name}_source_enabled"])
     classes = frozenset(name for each in values["ingress_class"] or () for name in split_list(each))
     return AppsConfig(
-        record_set_namespace=values["endpoint_recordset_namespace"] or None, sources=sources, ingress_classes=classes
+        record_set_namespace=values["endpoint_recordset_namespace"] or None,
+        sources=sources,
+        ingress_classes=classes,
+        deletion_delay_s=values["endpoint_deletion_delay"],
     )

@@ -9,6 +9,7 @@ from typing import Final
 from controllers.apps.endpoint import controller as endpoint
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
 from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext
+from controllers.apps.shared.deletion_delay import DELETION_DELAY_S, DeletionDelay
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
 from controllers.apps.source.gateway import GATEWAY_SOURCES
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
@@ -35,12 +36,14 @@ class AppsConfig:
     conversion_timeout_s: float = CONVERSION_TIMEOUT_S
     acceptance_grace_s: float = ACCEPTANCE_GRACE_S
     no_targets_grace_s: float = NO_TARGETS_GRACE_S
+    deletion_delay_s: float = DELETION_DELAY_S
 
 
 def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp]:
     """Create the endpoint app and the enabled sources. Call this before starting any informer."""
+    delay = DeletionDelay(config.deletion_delay_s)
     app, informers = endpoint.attach(
-        context, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
+        context, delay, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
     )
     yield app
     source_context = SourceContext(
@@ -50,6 +53,7 @@ def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp
         config.no_targets_grace_s,
         config.sources,
         config.ingress_classes,
+        delay,
     )
     for attach in dict.fromkeys(source.attach for source in SOURCES if source.name in config.sources):
         yield attach(source_context)

@@ -49,6 +49,7 @@ class Product:
     def launch(self) -> LineReader:
         """Start the process and return its output; it is not ready yet."""
         command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(self.data_dir)]
+        command += ["--endpoint-deletion-delay", "1"]
         command += ["--api", f"127.0.0.1:{self.api_port}", "--dns", f"{self.dns.host}:{self.dns.port}", *self._options]
         with self.log.open("ab") as log:
             if self.fork:

@@ -68,10 +68,12 @@ from controllers.apps.endpoint.plan import (
     hosted_zone_id,
     plan_hostname,
     previous_zones,
+    removed_hostnames,
     report_unused_targets,
 )
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
 from controllers.apps.shared.context import AppContext, AttachedApp
+from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
 from controllers.runtime.controller import Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
@@ -254,7 +256,7 @@ ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION)
 
 
 def attach(
-    context: AppContext, *, namespace: str | None = None, timeout_s: float = CONVERSION_TIMEOUT_S
+    context: AppContext, delay: DeletionDelay, *, namespace: str | None = None, timeout_s: float = CONVERSION_TIMEOUT_S
 ) -> tuple[AttachedApp, EndpointInformers]:
     """Create the endpoint app and its informers.
 
@@ -264,11 +266,12 @@ def attach(
 
     @contextmanager
     def lead() -> Iterator[Sequence[Controller[Any]]]:
-        app = EndpointController(context, informers, namespace, timeout_s)
+        app = EndpointController(context, informers, delay, namespace, timeout_s)
         try:
             yield (app.controller,)
         finally:
             app.close()
+            delay.clear()
 
     return AttachedApp(lead, (informers.endpoints, informers.capabilities)), informers
 
@@ -277,10 +280,16 @@ class EndpointController:
     """The EndpointRecordSet controller. A new instance is created for each leader term."""
 
     def __init__(
-        self, context: AppContext, informers: EndpointInformers, namespace: str | None, timeout_s: float
+        self,
+        context: AppContext,
+        informers: EndpointInformers,
+        delay: DeletionDelay,
+        namespace: str | None,
+        timeout_s: float,
     ) -> None:
         self._context = context
         self._informers = informers
+        self._delay = delay
         self._namespace = namespace
         self._conversions = EndpointConversionClient(context.client, context.clock, timeout_s=timeout_s)
         retirement = AddressRetirer(context)
@@ -309,7 +318,10 @@ class EndpointController:
             return None  # The object still exists, so keep its records.
         endpoint = inputs.live_endpoint
         plans, delays_s = await self._plan(endpoint, inputs) if endpoint is not None else ({}, [])
-        plans, previous_rejected = await self._writer.apply(inputs, plans)
+        kept = self._delay.remaining_s(key, removed_hostnames(inputs), self._context.clock())
+        delays_s += kept.values()
+        writable = {name: each for name, each in inputs.by_hostname.items() if name not in kept}
+        plans, previous_rejected = await self._writer.apply(replace(inputs, by_hostname=writable), plans)
         if previous_rejected or any(
             plan.failure is not None and plan.failure.reason in REJECTION_REASONS for plan in plans.values()
         ):

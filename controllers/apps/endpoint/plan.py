@@ -391,6 +391,16 @@ def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
     return list(found.values())
 
 
+def removed_hostnames(inputs: EndpointInputs) -> Iterator[str]:
+    """Yield the hostnames that no endpoint lists, but that still have records in a Zone that is not terminating."""
+    for hostname, members in inputs.members.items():
+        for each in () if members else inputs.record_sets_for(hostname):
+            zone = inputs.zone_for(each)
+            if CORE_FINALIZER in each.meta.finalizers and not each.deleting and zone is not None and not zone.deleting:
+                yield hostname
+                break
+
+
 def find_orphans(inputs: EndpointInputs, plans: Mapping[str, HostnamePlan]) -> Iterator[RecordSet]:
     """Yield the generated RecordSets that can be deleted."""
     desired = {record_set.key for plan in plans.values() for record_set in plan.desired}

@@ -15,6 +15,7 @@ from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal
 from controllers.api.zone import Zone
+from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
@@ -75,6 +76,7 @@ class SourceContext:
     no_targets_grace_s: float
     enabled: frozenset[str]
     ingress_classes: frozenset[str]
+    deletion_delay: DeletionDelay
 
 
 @dataclass(frozen=True, slots=True)

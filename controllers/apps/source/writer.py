@@ -81,6 +81,7 @@ class EndpointWriter:
         self._context = context.app
         self._grace_s = context.no_targets_grace_s
         self._ref = ref
+        self._awaiting_targets = context.deletion_delay.awaiting_targets
         self._kept_since: dict[ObjectKey, dict[str, float]] = {}
 
     async def sync(
@@ -102,7 +103,7 @@ class EndpointWriter:
         if not specs:
             messages = (f"{each.hostname}: {each.message}" for each in hostnames.skipped)
             self._warn(owner, *(SourceWarning("EndpointHostnameLeftOut", each) for each in messages))
-            await self.delete(owner.key, existing)
+            await self._delete(owner.key, existing)
         elif not await self._apply(owner, _build_spec(specs), hostnames, existing):
             delay_s = min(delay_s, REJECTED_RETRY_S)
         delay_s = min(delay_s, desired.requeue_after_s or math.inf)
@@ -116,6 +117,8 @@ class EndpointWriter:
         A hostname whose targets are all invalid keeps its published state indefinitely.
         """
         now, previous = self._context.clock(), self._kept_since.pop(owner, {})
+        key = endpoint_key(self._ref, owner)
+        self._awaiting_targets.pop(key, None)
         specs, delay_s = [], math.inf
         for name, each in hostnames.items():
             if each.targets.valid or each.records:
@@ -128,22 +131,28 @@ class EndpointWriter:
                         sources=each.sources,
                     )
                 )
-            elif name in published:
+            else:
                 remaining_s = (
                     math.inf if each.targets.unknown else self._grace_s if each.keep_s is None else each.keep_s
                 )
                 if remaining_s < math.inf:
                     since = self._kept_since.setdefault(owner, {})[name] = previous.get(name, now)
                     remaining_s -= now - since
-                if remaining_s > 0:
+                    if name not in published and remaining_s > 0:
+                        self._awaiting_targets.setdefault(key, {})[name] = now + remaining_s
+                if name in published and remaining_s > 0:
                     specs.append(published[name].model_copy(update={"standby": each.standby or None}))
                     delay_s = min(delay_s, remaining_s)
         return specs, delay_s
 
     async def delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
-        """Delete an object's EndpointRecordSet, unless it changed since it was read. Raises KubeError."""
+        """Clean up after a deleted object, unless its EndpointRecordSet changed since it was read. Raises KubeError."""
+        self._kept_since.pop(owner, None)
+        self._awaiting_targets.pop(endpoint_key(self._ref, owner), None)
+        await self._delete(owner, existing)
+
+    async def _delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
         if existing is None or existing.deleting or not _is_owned(self._ref, owner, existing.meta):
-            self._kept_since.pop(owner, None)
             return
         if await delete_unchanged(self._context.client, ENDPOINT_RECORD_SETS, existing.meta):
             _log.info("EndpointRecordSet deleted", endpoint=str(existing.key))

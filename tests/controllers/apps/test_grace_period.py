@@ -1,4 +1,4 @@
-"""Tests for the grace period after a Service or Gateway loses all its addresses."""
+"""Tests for the grace period after a Service or Gateway loses all its addresses or a hostname."""
 
 from __future__ import annotations
 
@@ -12,10 +12,13 @@ import pytest
 from controllers.api.group import SERVICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.gateway_plan import GATEWAYS
-from kube.objects import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 from tests.controllers.apps.conftest import NAMESPACE, Harness
+from tests.controllers.apps.provider_harness import READY, ProviderHarness
+from tests.controllers.providers.shared.example_provider import Notebook
 
 RECORD = ("shop", "A", "192.0.2.1")
 WWW = ("www", "A", "192.0.2.1")
@@ -175,3 +178,33 @@ async def test_new_leader_restarts_grace_period(harness: Harness, clock: Clock) 
     await harness.start_manager()
     await force_reconcile(harness, 1)
     assert await records_without_markers(harness) == {RECORD}
+
+
+async def test_hostname_keeps_its_record_set_when_removed_before_it_is_added(tmp_path: Path, clock: Clock) -> None:
+    async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.05), Notebook()) as harness:
+
+        async def uids() -> list[str]:
+            return [each["metadata"]["uid"] for each in await harness.generated() if each["spec"]["name"] == "shop"]
+
+        async def www_expired() -> bool:
+            clock.now_s += 0.05
+            return WWW not in await harness.records()
+
+        await harness.provider_zone("zone", "example.test", READY)
+        await harness.service("old", "shop.example.test,www.example.test", "192.0.2.1")
+        for name in ("shop", "www"):
+            await harness.until_programmed(name)
+        before = await uids()
+        await harness.client.delete(SERVICES, namespace=NAMESPACE, name="old")
+        await harness.service("shop", "shop.example.test")
+        await force_reconcile(harness)
+        await harness.until(www_expired)
+        await harness.set_load_balancer("shop", "192.0.2.2")
+        await harness.until_records(("shop", "A", "192.0.2.2"), ("marker0", "A", "192.0.2.7"))
+        assert await uids() == before
+
+
+def test_deletion_waits_a_limited_time_and_only_for_its_own_namespace() -> None:
+    delay = DeletionDelay(5, {ObjectKey("team", "new"): {"a": 300}, ObjectKey("other", "new"): {"b": 300}})
+    kept = [set(delay.remaining_s(ObjectKey("team", "old"), ["a", "b"], now)) for now in (0, 4, 5, 300, 305)]
+    assert kept == [{"a", "b"}, {"a", "b"}, {"a"}, {"a"}, set()]

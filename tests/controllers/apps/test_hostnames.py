@@ -76,7 +76,8 @@ def test_hostnames_over_limit_are_reported_as_skipped() -> None:
 
 
 async def test_sources_share_one_record_set_until_the_last_is_deleted(tmp_path: Path) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(sources=frozenset({"gateway", "service"})), Notebook()) as harness:
+    apps = AppsConfig(sources=frozenset({"gateway", "service"}), deletion_delay_s=0.1)
+    async with ProviderHarness(tmp_path, apps, Notebook()) as harness:
         await harness.provider_zone("zone", "example.test", READY)
         await harness.service("shop", "app.example.test", "192.0.2.1")
         await harness.until_programmed("app")

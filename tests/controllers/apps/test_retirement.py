@@ -85,7 +85,7 @@ async def retarget(harness: Harness, *addresses: str, name: str = "one", **annot
 
 
 async def test_moving_hostname_between_zones_creates_no_withdrawal(tmp_path: Path) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as harness:
+    async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
         await harness.provider_zone("short", "example.test", READY)
         await harness.endpoint("one", ["a.eu.example.test"])
@@ -107,7 +107,7 @@ async def enable_withdrawals(harness: ProviderHarness) -> None:
 
 
 async def test_address_shared_with_another_endpoint_is_not_withdrawn(tmp_path: Path) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as harness:
+    async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
         await harness.provider_zone("zone", "example.test", READY)
         await harness.endpoint("one", ["app.example.test"], "192.0.2.1", "192.0.2.3")
@@ -120,7 +120,7 @@ async def test_address_shared_with_another_endpoint_is_not_withdrawn(tmp_path: P
 
 
 async def test_unpublished_address_is_not_withdrawn(tmp_path: Path) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as harness:
+    async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
         await harness.provider_zone("zone", "example.test", READY, allowedRecordSets=[grant("elsewhere", "app")])
         await harness.endpoint("one", ["app.example.test"], "192.0.2.1")
@@ -205,7 +205,7 @@ async def until_archived(harness: Harness) -> None:
 async def test_record_set_in_other_tenants_zone_does_not_suppress_withdrawal(
     tmp_path: Path,
 ) -> None:
-    async with ProviderHarness(tmp_path, AppsConfig(), Notebook()) as harness:
+    async with ProviderHarness(tmp_path, AppsConfig(deletion_delay_s=0.1), Notebook()) as harness:
         await enable_withdrawals(harness)
         await harness.provider_zone("zone", "example.test", READY)
         await harness.endpoint("one", ["app.example.test"])

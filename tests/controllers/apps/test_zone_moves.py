@@ -26,7 +26,7 @@ HOSTNAME = "a.eu.example.test"
 @pytest.fixture
 async def harness(tmp_path: Path) -> AsyncIterator[ProviderHarness]:
     backend = Notebook()
-    async with ProviderHarness(tmp_path, AppsConfig(conversion_timeout_s=0.3), backend) as found:
+    async with ProviderHarness(tmp_path, AppsConfig(conversion_timeout_s=0.3, deletion_delay_s=0.1), backend) as found:
         yield found
 
 
