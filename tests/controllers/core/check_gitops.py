@@ -13,7 +13,7 @@ from tests.controllers.core.test_health import CASES
 
 ROOT = Path(__file__).parents[3]
 VERDICTS = {"": "Current Healthy", "Reconciling": "InProgress Progressing", "Stalled": "Failed Degraded"}
-WITHOUT_HEALTH = {"Provider", "EndpointProviderCapability", "ZoneUnit", "HostedZone"}
+WITHOUT_HEALTH = {"Provider", "EndpointProviderCapability", "ZoneUnit", "HostedZone", "ZoneHistory"}
 
 
 def test_flux_and_argo_cd_report_the_expected_health() -> None:
