@@ -4,17 +4,22 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Final, cast
 
-from server.answer.responder import AnswerPolicy, Responder
-from server.protocol.wire import ForwardedReply, Reply, Transport, read_question
+from server.answer.compose import EDNS, MAX_NON_EDNS_BYTES, RD, compose, encode_opt, max_response_bytes
+from server.answer.responder import META_TYPES, AnswerPolicy, Responder
+from server.protocol.wire import ForwardedReply, MalformedQueryError, Reply, Transport, read_question
 from server.zone.catalog import Catalog
 from zonemodel import rdtype
 from zonemodel.name import WireName
 
 _MAX_CACHED: Final = 30_000
 _PLAIN_QUERY: Final = re.compile(
-    rb"..[\0-\x07].\0\x01\0{5}[\0\x01][^\0]*\0\0[^\xf9-\xfe]\0\x01(\0\0\x29.{6}\0\0)?", re.DOTALL
+    rb"..[\0-\x07].\0\x01\0{5}(?:\0|(?P<arcount>\x01))"  # Header
+    rb"[^\0]*\0\0[^%b]\0\x01"  # Question
+    rb"(?(arcount)\0\0\x29(?P<edns>...\0..)\0\0)" % re.escape(bytes(META_TYPES)),  # OPT, version 0
+    re.DOTALL,
 )
 """A class IN query without TSIG or EDNS options, whose response does not depend on the client."""
 _ADDRESS_RECORDS: Final = (b"\xc0\x0c\0\x01", b"\xc0\x0c\0\x1c")
@@ -45,6 +50,7 @@ class CachingMatcher(Matcher):
     def __init__(self, catalog: Catalog, policy: AnswerPolicy | None = None) -> None:
         super().__init__(catalog, policy)
         self._catalog = catalog
+        self._payload_bytes = (policy or AnswerPolicy()).payload_bytes
         self._generation = catalog.generation
         self._cache: dict[object, _Entry] = {}
 
@@ -60,29 +66,45 @@ class CachingMatcher(Matcher):
             siblings = (name[0], name[name[0] + 1 :], rest)
             entry = cache.get(siblings)
             if not (entry and entry[4] and entry[4](WireName(name))):
-                reply = self.responder.respond(packet, client, transport)
-                if isinstance(reply, bytes) and (entry := self._make_entry(packet, end + 4, reply)):
-                    cache[siblings if entry[4] else name + rest] = entry
-                return reply
+                if (entry := self._make_entry(packet, end + 4)) is None:
+                    return self.responder.respond(packet, client, transport)
+                cache[siblings if entry[4] else name + rest] = entry
         entry[2][entry[3]] += 1
         return packet[:2] + entry[0] + packet[12 : end + 4] + entry[1]
 
-    def _make_entry(self, packet: bytes, end: int, reply: bytes) -> _Entry | None:
-        is_complete = not reply[2] & 0x02 and any(reply[6:10])
-        if not (is_complete and _PLAIN_QUERY.fullmatch(packet)):
+    def _make_entry(self, packet: bytes, end: int) -> _Entry | None:
+        """Answer a plain query for a loaded zone. Returns None for any other packet."""
+        if (plain := _PLAIN_QUERY.fullmatch(packet)) is None:
             return None
-        catalog, question, matches = self._catalog, read_question(packet), None
-        if question.end != end or (apex := catalog.find(question.name, question.qtype)) is None:
+        try:
+            question = read_question(packet)
+        except MalformedQueryError:
             return None
-        index = catalog.zones[apex].index
-        if not index.exists(question.name) and packet[end + 7 : end + 8] < b"\x80":  # With DO, proofs vary by name.
+        catalog, matches = self._catalog, None
+        apex = catalog.find(question.name, question.qtype)
+        if question.end != end or apex is None or (zone := catalog.zones.get(apex)) is None:
+            return None
+        variant, opt, limit_bytes, dnssec_ok = _negotiate_edns(plain["edns"], self._payload_bytes)
+        answer = self.responder.compute_answer(question, zone, Transport.UDP, dnssec_ok, limit_bytes)
+        reply, index = compose(packet, end, answer, variant | packet[2] & RD, opt, limit_bytes), zone.index
+        if not (index.exists(question.name) or dnssec_ok):  # With DO, proofs vary by name.
             soa = index.sets[apex][rdtype.SOA].rdatas[0].lower()  # Its names can be compressed against the QNAME.
 
             def is_unknown(name: WireName) -> bool:
                 return not (index.exists(name) or name in catalog.apexes or bytes(name) in soa)
 
-            is_negative = reply[2] & 0x04 and not any(reply[6:8])
+            is_negative = reply[2] & 0x04 and reply[6:10] == b"\0\0\0\x01"
             if (is_negative or reply.startswith(_ADDRESS_RECORDS, end)) and is_unknown(question.name):
                 matches = is_unknown
         slot = rdtype.QTYPE_INDEX.get(packet[end - 4 : end - 2], rdtype.OTHER_QTYPE_INDEX)
         return reply[2:12], reply[end:], catalog.query_counts[apex], slot, matches
+
+
+@lru_cache
+def _negotiate_edns(fields: bytes | None, payload_bytes: int) -> tuple[int, bytes, int, bool]:
+    """Return the header variant, OPT record, size limit and DO bit for the CLASS and TTL fields of a query's OPT."""
+    if fields is None:
+        return 0, b"", MAX_NON_EDNS_BYTES, False
+    dnssec_ok = bool(fields[4] & 0x80)
+    limit_bytes = max_response_bytes(int.from_bytes(fields[:2]), payload_bytes, over_tcp=False)
+    return EDNS, encode_opt(payload_bytes, dnssec_ok=dnssec_ok), limit_bytes, dnssec_ok

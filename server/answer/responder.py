@@ -143,7 +143,8 @@ class Responder:
         zone = self._catalog.zones.get(apex)
         if zone is None:
             return self._reject(query, question, NOT_READY)
-        compute, max_octets = partial(self._compute_answer, query, question, zone), self._limit_bytes(query)
+        dnssec_ok, max_octets = query.edns is not None and query.edns.dnssec_ok, self._limit_bytes(query)
+        compute = partial(self.compute_answer, question, zone, query.transport, dnssec_ok)
         if query.transport:
             answer = compute(_MAX_INLINE_OCTETS)
             if len(answer.body) > _MAX_INLINE_OCTETS:
@@ -152,16 +153,18 @@ class Responder:
             answer = compute(max_octets)
         return self._compose(query, question, answer)
 
-    def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
+    def compute_answer(
+        self, question: Question, zone: Zone, transport: Transport, dnssec_ok: bool, max_octets: int
+    ) -> Answer:
         """Compute the answer, stopping early once it exceeds `max_octets`."""
         index, find = zone.index, self._catalog.find
         reply = resolve(index, question.name, question.qtype, lambda *target: find(*target) != index.origin, max_octets)
-        if question.qtype == rdtype.ANY and reply.final_rrsets and not query.transport:
+        if question.qtype == rdtype.ANY and reply.final_rrsets and not transport:
             chosen = min(reply.final_rrsets.values(), key=_any_sort_key)  # One RRset is enough (RFC 8482 section 4.1).
             reply.answer = [rrset for rrset in reply.answer if rrset.rdtype == chosen.rdtype]
         if self._policy.minimal_responses and question.qtype in SERVICE_TARGET_OFFSETS and not reply.authority:
             reply.additional.clear()
-        if query.edns is not None and query.edns.dnssec_ok and (proofs := DnssecProofs.from_index(index)):
+        if dnssec_ok and (proofs := DnssecProofs.from_index(index)):
             proofs.add_to(reply)
         return encode_reply(reply, question.name, max_octets)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import struct
 from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass
 from enum import IntEnum
@@ -56,7 +57,7 @@ _QUESTION_TAIL_BYTES: Final = 5
 """Size of the root label, QTYPE and QCLASS."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # Not frozen, which would slow down every query.
 class Question:
     """A parsed question. `name` is lowercase and `end` is the offset just past the question."""
 
@@ -122,7 +123,7 @@ def read_question(packet: bytes) -> Question:
     if end + 4 > len(packet):
         raise MalformedQueryError("truncated question")
     name = WireName(packet[HEADER_BYTES:end].lower())
-    qtype, qclass = int.from_bytes(packet[end : end + 2], "big"), int.from_bytes(packet[end + 2 : end + 4], "big")
+    qtype, qclass = struct.unpack_from("!HH", packet, end)
     return Question(name, qtype, qclass, end + 4)
 
 

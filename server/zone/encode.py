@@ -6,7 +6,6 @@ import struct
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache
-from itertools import takewhile
 from typing import Final
 
 from server.zone.lookup import LookupResult
@@ -65,7 +64,7 @@ class Trim:
     headers: HeaderVariants
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # Not frozen, which would slow down every query.
 class Answer:
     """The encoded records between a response's question and its OPT record. `trims` are ordered longest first."""
 
@@ -89,7 +88,7 @@ class AnswerEncoder:
 
     def add(self, rrset: RRset, qname: bytes) -> int:
         """Append an RRset and return the number of records written. Owner `qname` points to the question."""
-        head = rrset.rdtype.to_bytes(2, "big") + b"\x00\x01" + rrset.ttl_s.to_bytes(4, "big")
+        head = struct.pack("!HHI", rrset.rdtype, 1, rrset.ttl_s)
         layout = COMPRESSIBLE_LAYOUTS.get(rrset.rdtype)
         body, max_octets, owner, count = self.body, self.max_octets, b"", 0
         if rrset.owner == qname:
@@ -114,11 +113,10 @@ class AnswerEncoder:
 
     def add_all(self, rrsets: Iterable[RRset], qname: bytes) -> int:
         """Append RRsets and return the number of records written."""
-        return sum(self.add(rrset, qname) for rrset in rrsets)
-
-    @property
-    def may_fit(self) -> bool:
-        return len(self.body) <= self.max_octets
+        count = 0
+        for rrset in rrsets:
+            count += self.add(rrset, qname)
+        return count
 
     def _write_rdata(self, rdata: bytes, prefix_bytes: int, names: int) -> None:
         length_offset = len(self.body)
@@ -171,7 +169,9 @@ def encode_reply(reply: LookupResult, qname: WireName, max_octets: int = _MAX_ME
     additionals = encoder.add_all(reply.glue, qname)
     flags = reply.rcode | (AUTHORITATIVE if reply.authoritative else 0)
     trims = []
-    for rrset in takewhile(lambda _: encoder.may_fit, reply.additional):
+    for rrset in reply.additional:
+        if len(encoder.body) > max_octets:
+            break
         trims.append(Trim(len(encoder.body), encode_headers(flags, answers, authorities, additionals)))
         additionals += encoder.add(rrset, qname)
     body, headers = bytes(encoder.body), encode_headers(flags, answers, authorities, additionals)

@@ -120,9 +120,10 @@ class ZoneIndex(ABC):
     def barrier_above(self, name: WireName) -> WireName | None:
         """Return the topmost zone cut or DNAME owner strictly above `name`, or None if it is not occluded."""
         barrier = None
-        for ancestor in self.ancestors(name):
-            if self.is_cut(ancestor) or self.has(ancestor, rdtype.DNAME):
-                barrier = ancestor
+        while name != self.origin:
+            name = parent(name)
+            if self.is_cut(name) or self.has(name, rdtype.DNAME):
+                barrier = name
         return barrier
 
     def closest_encloser(self, name: WireName) -> WireName:
