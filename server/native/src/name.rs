@@ -47,6 +47,7 @@ pub fn is_same(a: &[u8], b: &[u8]) -> bool {
         && match a.len() {
             8..16 => a.first_chunk::<8>() == b.first_chunk() && a.last_chunk::<8>() == b.last_chunk(),
             16..=32 => a.first_chunk::<16>() == b.first_chunk() && a.last_chunk::<16>() == b.last_chunk(),
+            33..=64 => a.first_chunk::<32>() == b.first_chunk() && a.last_chunk::<32>() == b.last_chunk(),
             _ => a == b,
         }
 }
@@ -98,10 +99,10 @@ mod tests {
 
     #[test]
     fn is_same_compares_every_byte() {
-        for (length, pos) in (0..40).flat_map(|length| (0..40).map(move |pos| (length, pos))) {
-            let mut other = [0; 40];
+        for (length, pos) in (0..70).flat_map(|length| (0..70).map(move |pos| (length, pos))) {
+            let mut other = [0; 70];
             other[pos] = 1;
-            assert_eq!(is_same(&[0; 40][..length], &other[..length]), pos >= length);
+            assert_eq!(is_same(&[0; 70][..length], &other[..length]), pos >= length);
         }
     }
 

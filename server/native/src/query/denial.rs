@@ -1,11 +1,15 @@
 //! Selection of NSEC and NSEC3 proofs (RFC 4035 section 3.1.3, RFC 5155 section 7.2). Mirrors `server/zone/dnssec.py`.
 #![forbid(unsafe_code)]
 
-use crate::name::{descend, parent, suffixes, wildcard};
+use crate::name::{descend, is_same, parent, suffixes, wildcard};
+use crate::query::batch::prefetch;
 use crate::query::lookup::{Match, Step};
 use crate::record::{DS, NSEC, NSEC3};
 use crate::table::nodes::Node;
 use crate::table::zone::Zone;
+
+/// Cache lines in a typical NSEC3 record and its signature.
+const PROOF_LINES: usize = 4;
 
 /// The distinct owners of a response's proofs. Methods return `None` if the zone lacks a record.
 pub struct Proofs<'a> {
@@ -44,8 +48,10 @@ impl<'a> Proofs<'a> {
     /// Adds the record that matches the name or, unless `exact`, covers it.
     fn add(&mut self, name: &[u8], exact: bool) -> Option<()> {
         let (owner, _) = self.zone.proof_owner(name).filter(|(_, is_match)| *is_match || !exact)?;
-        if self.nodes.iter().all(|node| node.name != owner) {
-            self.nodes.push(self.zone.nodes.get(owner)?);
+        if self.nodes.iter().all(|node| !is_same(node.name, owner)) {
+            let node = self.zone.nodes.get(owner)?;
+            prefetch(node.data, PROOF_LINES);
+            self.nodes.push(node);
         }
         Some(())
     }

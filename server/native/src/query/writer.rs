@@ -88,7 +88,7 @@ impl Writer {
         let mut next = *self.buckets.get(hash(name) as usize % BUCKETS)?;
         loop {
             let target = self.targets.get(usize::from(next))?;
-            if self.names[target.name.clone()] == *name {
+            if is_same(&self.names[target.name.clone()], name) {
                 return Some((target.offset, target.hops));
             }
             next = target.next;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use sha1::{Digest, Sha1};
 
-use crate::name::{parent, wildcard};
+use crate::name::{is_same, parent, wildcard};
 use crate::record::{NSEC, NSEC3, NSEC3PARAM, RRSIG};
 use crate::table::chain::Chain;
 use crate::table::nodes::{u16_at, Node, Nodes, SegmentWriter};
@@ -59,13 +59,13 @@ impl Zone {
 
     /// Returns the owner of the NSEC or NSEC3 record that matches or covers `name`, and whether it matches.
     pub fn proof_owner(&self, name: &[u8]) -> Option<(&[u8], bool)> {
-        if let Some((_, owner, is_match)) = self.common_proofs.iter().find(|common| common.0 == name) {
+        if let Some((_, owner, is_match)) = self.common_proofs.iter().find(|common| is_same(&common.0, name)) {
             return Some((owner, *is_match));
         }
         let chain = self.chains.get(&self.parameters)?;
         let hashed = (!self.parameters.is_empty()).then(|| self.hashed_owner(name));
         let name = hashed.as_deref().unwrap_or(name);
-        chain.predecessor(&self.apex, name).map(|owner| (owner, owner == name))
+        chain.predecessor(&self.apex, name).map(|owner| (owner, is_same(owner, name)))
     }
 
     /// Returns the owner that the NSEC3 record for `name` would have (RFC 5155 section 5).
