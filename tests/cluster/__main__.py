@@ -40,7 +40,7 @@ SERIAL: Final = ("-p", "no:xdist")
 """For tests that share one API server. kubectl reports errors if another test deletes a CRD at the same time."""
 LONG: Final = ("-m", "(slow or not slow) and not endurance")
 SUITES: Final[Mapping[str, tuple[str, ...]]] = {
-    "behaviour of the API": (*SERIAL, *STANDALONE, "tests/helm/test_install.py"),
+    "behaviour of the API": (*SERIAL, *LONG, *STANDALONE, "tests/helm/test_install.py"),
     "contract, hosted, Route 53, Cloudflare": (
         *PARALLEL,
         "tests/product",

@@ -102,11 +102,14 @@ class Requests:
         return "delete", name, None, {}
 
     def _choose_target(self, name: str) -> tuple[str, dict[str, Any]]:
-        """Choose the object or its status. Status writes get a valid spec, or kube-apiserver skips field tracking."""
+        """Choose the object or its status. Status writes get a valid spec, or kube-apiserver skips field tracking.
+
+        They never change metadata. Both servers discard such changes, but Kubernetes 1.34 still tracks their ownership.
+        """
         widget = self._widget(name)
         if self._maybe(0.8):
             return name, widget
-        return f"{name}/status", widget | {"spec": {"size": self._random.randint(1, 3)}}
+        return f"{name}/status", widget | {"metadata": {"name": name}, "spec": {"size": self._random.randint(1, 3)}}
 
     def _operation(self) -> dict[str, Any]:
         kind = self._random.choice(("add", "replace", "remove", "test"))
@@ -144,8 +147,11 @@ async def send(rest: RestClient, request: tuple[str, str, Any, dict[str, str]]) 
         return await rest.delete(path)
     if verb != "put":
         return await rest.patch(path, body, verb, **query)
+    stored = await rest.get(WIDGETS.object_path(body["metadata"]["name"]))
+    if where.endswith("/status") and stored.code == 200:
+        kept = {key: value for key, value in stored.body["metadata"].items() if key in ("labels", "finalizers")}
+        body = body | {"metadata": body["metadata"] | kept}
     if body["metadata"]["resourceVersion"] == "current":
-        stored = await rest.get(WIDGETS.object_path(body["metadata"]["name"]))
         current = stored.body["metadata"]["resourceVersion"] if stored.code == 200 else "1"
         body = body | {"metadata": body["metadata"] | {"resourceVersion": current}}
     return await rest.put(path, body, **query)
