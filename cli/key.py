@@ -146,9 +146,9 @@ def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
 
 
 async def find_zone(client: Client, text: str, default_namespace: str) -> tuple[ObjectKey, str]:
-    """Return a Zone's key and, if the user can read the Zone, its domain."""
+    """Return a Zone's key and, if the user can find it out, its domain."""
     try:
-        zone = await get_zone(client, text, default_namespace)
+        zone = await get_zone(client, text, default_namespace, partial=True)
     except Forbidden:
         namespace, _, name = parse_name(text).rpartition("/")
         key = ObjectKey(namespace or default_namespace, name)

@@ -13,13 +13,14 @@ import typer
 from cli.api.connection import CommandError, ConnectionFlags, run_with_client
 from cli.api.installation import installed_name
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.record.access import Reader
 from cli.table import TableWriter
 from controllers.api.condition import ConditionResult
-from controllers.api.group import ENDPOINT_SLICES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import ENDPOINT_SLICES, ZONE_CLASSES, ZONES
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import parse_zone_class
-from controllers.core.zoneunit.inputs import class_key_of, zone_key_of
+from controllers.core.zoneunit.inputs import class_key_of
 from controllers.core.zoneunit.parts import build_item
 from controllers.probe.address import Address, ServerName, parse_server
 from controllers.probe.answer import Answer, AnswerKind, ProbeRecord, build_question
@@ -270,7 +271,7 @@ async def verify_zone(client: Client, request: VerifyRequest) -> Comparison:
     claims = [claim for claim in all_claims if has_body(claim)]
     skip_reason = "the provider derives its records from spec.options, so the expected values are unknown"
     warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not has_body(claim)]
-    desired = [desired_record_set(claim, zone) for claim in claims]
+    desired = [desired_record_set(claim, zone.spec.domain_name) for claim in claims]
     plan = await build_probe_plan(client, zone, claims, request)
     found = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
     warnings += found.errors
@@ -295,10 +296,8 @@ async def _get_zone(client: Client, request: VerifyRequest) -> Zone:
 
 async def _list_record_sets(client: Client, zone: Zone) -> list[RecordSet]:
     """Return a Zone's RecordSets sorted by name and type, excluding rejected and terminating ones."""
-    found = [parse_record_set(item) for item in (await client.list(RECORD_SETS)).items]
-    record_sets = [
-        claim for claim in found if zone_key_of(claim) == zone.key and not claim.deleting and not is_rejected(claim)
-    ]
+    found = await Reader(client, zone.meta.namespace).list_record_sets([zone.key], complete=True)
+    record_sets = [claim for claim in map(parse_record_set, found) if not claim.deleting and not is_rejected(claim)]
     return sorted(record_sets, key=lambda claim: (claim.spec.name, claim.spec.type))
 
 
@@ -349,8 +348,8 @@ def has_body(claim: RecordSet) -> bool:
     return any(getattr(claim.spec, name) is not None for name in RecordBodies.model_fields)
 
 
-def desired_record_set(claim: RecordSet, zone: Zone) -> DesiredRecordSet:
+def desired_record_set(claim: RecordSet, domain: str) -> DesiredRecordSet:
     try:
-        return build_desired(build_item(claim), Fqdn(zone.spec.domain_name))
+        return build_desired(build_item(claim), Fqdn(domain))
     except ValueError as error:
         raise CommandError(f"RecordSet {claim.key}: {error}") from error

@@ -33,7 +33,7 @@ from tools.process import ManagedProcess
 START_TIMEOUT_S: Final = 90.0
 REQUEST_TIMEOUT_S: Final = 20.0
 HOST: Final = "127.0.0.1"
-CONTROLLERS: Final = "namespace-controller,garbage-collector-controller"
+CONTROLLERS: Final = "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller"
 PROXY: Final = "front-proxy-client"
 ACCOUNTS: Final = "system:serviceaccounts:dns-api-system"
 AUDIT_POLICY: Final = {

@@ -17,6 +17,7 @@ from kube.client import Client
 from kube.errors import (
     ConfigError,
     Conflict,
+    Forbidden,
     KubeError,
     NotFound,
     ResourceNotServed,
@@ -29,6 +30,9 @@ from standalone.up.instances import select_files
 _TYPE_ERROR_PATTERN: Final = re.compile(r"^\s*\.(?P<field>\S+): (?P<message>.+)$", re.MULTILINE)
 _STRICT_ERROR_PATTERN: Final = re.compile(r'(?P<message>unknown field|duplicate field) "(?P<field>[^"]+)"')
 _MISSING_NAMESPACE_PATTERN: Final = re.compile(r'namespaces "(?P<name>[^"]+)" not found')
+_RBAC_PATTERN: Final = re.compile(
+    r'cannot (?P<verb>\w+) resource "(?P<resource>\w+)".*?(namespace "(?P<namespace>.+?)"|$)'
+)
 _FORCE_HINT: Final = (
     "other field managers own these fields; remove them from the manifest, or take ownership with --force"
 )
@@ -49,6 +53,18 @@ def format_api_error(error: KubeError) -> Iterator[str]:
         yield f"create it with `kubectl create namespace {absent['name']}`, or add a Namespace to the manifests"
     if isinstance(error, Conflict) and any(cause.reason == "FieldManagerConflict" for cause in causes):
         yield _FORCE_HINT
+    if isinstance(error, Forbidden) and (denied := _RBAC_PATTERN.search(error.message)):
+        yield _rbac_hint(**denied.groupdict())
+
+
+def _rbac_hint(verb: str, resource: str, namespace: str | None) -> str:
+    if namespace is None:
+        return "this needs cluster-wide access; ask an administrator to do it"
+    if verb == "list":
+        return f"select your own namespace with -n, or ask for access to namespace {namespace}"
+    if resource == "zoneclasses":
+        return "name servers and DNSSEC are set in a ZoneClass; ask an administrator to create or change it"
+    return f"ask an administrator of namespace {namespace} to do this"
 
 
 def parse_causes(error: KubeError) -> list[StatusCause]:

@@ -13,12 +13,22 @@ from typing import Final
 import typer
 
 from cli.api.conditions import find_condition
-from cli.api.connection import CommandError, parse_causes
+from cli.api.connection import CommandError, format_api_error, parse_causes
 from cli.console.cluster import find_problems, guard_hash, zone_path
 from cli.console.pages import PAGE_SIZE, paginate
 from cli.console.server import Page, Redirect, Request
-from cli.record.changes import Change, ZoneEditor, apply_changes, is_served, plan_changes, wait_for, wait_for_changes
-from cli.record.store import Record, list_visible, record_namespace, relative_name
+from cli.record.access import Reader, is_partial
+from cli.record.changes import (
+    Change,
+    ZoneEditor,
+    apply_changes,
+    discard_rejected,
+    is_served,
+    plan_changes,
+    wait_for,
+    wait_for_changes,
+)
+from cli.record.store import Record, record_namespace, relative_name
 from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
 from cli.withdrawal import create_waiver, parse_reservation
 from cli.zone import lifecycle
@@ -27,8 +37,8 @@ from cli.zone.history import apply_rollback, format_content, plan_rollback
 from cli.zone.importer import format_report, format_summary, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
-from controllers.api.zone import parse_zone
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
@@ -42,6 +52,8 @@ WAIT_S: Final = 3
 _FORM_FIELDS: Final = {"domainName": "zone", **dict.fromkeys(BODY_FIELDS, "values")}
 _CLI_TERMS: Final = {
     "--zone-class": "the ZoneClass field",
+    "--provider": "the Provider field",
+    "--dnssec": "DNSSEC",
     "--name-server": "name servers",
     "replace it with `record set`": "edit or delete the existing record",
 }
@@ -61,15 +73,15 @@ def _collect(errors: dict[str, str]) -> Iterator[None]:
         for cause in parse_causes(error):
             name = re.split(r"[.\[]", cause.field.removeprefix("spec."))[0]
             errors.setdefault(_FORM_FIELDS.get(name, name), f"{cause.field}: {cause.message}")
-        errors.update({} if errors else {"": error.message})
+        errors.update({} if errors else {"": "; ".join(format_api_error(error))})
 
 
 def _version(record: Record | None) -> str:
     return "{uid}/{generation}".format_map(record.manifest["metadata"]) if record else ""
 
 
-def _record_namespace(request: Request) -> str:
-    return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, request.path["namespace"])
+def _record_namespace(request: Request, zone: Manifest) -> str:
+    return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, zone)
 
 
 def _lines(record: Record | None) -> list[str]:
@@ -82,13 +94,16 @@ async def create_zone(request: Request) -> Page | Redirect:
     if request.is_post:
         with _collect(errors):
             domain = parse_domain(request.field("zone"))
-            if any(each["spec"]["domainName"] == domain for each in await list_visible(client, ZONES, namespace)):
+            if any(
+                each["spec"]["domainName"] == domain for each in await Reader(client, namespace).list_visible(ZONES)
+            ):
                 raise InputError("zone", f"a Zone for {domain} already exists")
             manifests = await lifecycle.build_zone(
                 client,
                 domain,
                 namespace,
                 zone_class=request.field("class") or None,
+                provider=request.field("provider"),
                 name_servers=request.field("servers").split(),
                 dnssec="dnssec" in request.form,
             )
@@ -96,7 +111,7 @@ async def create_zone(request: Request) -> Page | Redirect:
             await wait_for(client, ZONES, [zone], is_served, WAIT_S)
             return Redirect(zone_path(zone), f"Created {domain}.")
     try:
-        classes = [str(ObjectKey.parse(each)) for each in await list_visible(client, ZONE_CLASSES, namespace)]
+        classes = [str(ObjectKey.parse(each)) for each in await Reader(client, namespace).list_visible(ZONE_CLASSES)]
     except Forbidden:
         classes = []
     return Page("create_zone", 422 if errors else 200, errors=errors, classes=classes, default_namespace=namespace)
@@ -124,7 +139,7 @@ async def edit_record(request: Request) -> Page | Redirect:
     elif deleting:
         return Redirect(zone_path(zone), "The record has already been deleted.")
     editor = ZoneEditor(
-        zone, [old] if old else records, old.key.namespace if old else _record_namespace(request), force=True
+        zone, [old] if old else records, old.key.namespace if old else _record_namespace(request, zone), force=True
     )
     if old and deleting:
         return await _review(request, zone, editor.delete(old.name, old.type))
@@ -159,14 +174,16 @@ async def _review(
         is_large = len(await request.cluster.records(zone)) > PAGE_SIZE
         search = f"?q={changes[0].record.fqdn}" if is_large and len(changes) == 1 else ""
         return Redirect(zone_path(zone) + search, f"{verb} {subject}. {state}")
-    report = await plan_changes(client, changes)
+    report = await plan_changes(request.cluster, changes)
     warnings = [
         f"{each.old} is managed by {each.old.owner.name}, which may undo this change; {each.old.owner.hint}."
         for each in changes
         if each.old and each.old.owner
     ]
     if report is None:
-        warnings.append("The change is valid, but your permissions do not allow checking it against other records.")
+        warnings.append(
+            "The change is valid, but your permissions do not allow checking grants and conflicts in advance."
+        )
     written, rejected = {each.new.key for each in changes if each.new}, list[str]()
     for planned in report.plan.zones if report else ():
         if planned.guard_result:
@@ -182,8 +199,10 @@ async def _review(
 
 async def _await_outcome(request: Request, written: list[Change]) -> str:
     with suppress(KubeError):  # The write succeeded even if the user cannot watch it.
-        if not await wait_for_changes(request.cluster.client, written, WAIT_S):
+        if not (problems := await wait_for_changes(request.cluster.client, written, WAIT_S)):
             return "The change is live."
+        if len(written) == 1 and await discard_rejected(request.cluster.client, written):
+            raise CommandError(f"The change was rejected. {problems[0]}")
     return "Check the status below for progress."
 
 
@@ -195,19 +214,19 @@ def _plan_page(request: Request, zone: Manifest, token: str, **context: object) 
 async def import_records(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     if request.is_post and "back" not in request.form:
-        editor = ZoneEditor(zone, await request.cluster.records(zone), _record_namespace(request))
+        editor = ZoneEditor(zone, await request.cluster.records(zone), _record_namespace(request, zone))
         with _collect(errors):
             return await _review(request, zone, *_read_import(request.form.get("text", ""), zone, editor))
     return Page("import", 422 if errors else 200, zone=zone, errors=errors)
 
 
 def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Change], list[str]]:
-    spec = parse_zone(zone).spec
+    domain, provider = zone["spec"]["domainName"], ProviderRef(**zone["spec"]["provider"])
     if not re.search(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])', text, re.IGNORECASE | re.MULTILINE):  # Accept a fragment.
-        text += f"\n{spec.domain_name}. 300 SOA . . 1 1 1 1 1\n{spec.domain_name}. 300 NS invalid.\n"
+        text += f"\n{domain}. 300 SOA . . 1 1 1 1 1\n{domain}. 300 NS invalid.\n"
     try:
-        target = ImportTarget(zone["metadata"]["name"], None, spec.zone_class_ref, spec.provider)
-        result = import_zone(parse_zone_text(text, spec.domain_name, "zone file"), target)
+        target = ImportTarget(zone["metadata"]["name"], None, NamespacedRef(name="unused"), provider)
+        result = import_zone(parse_zone_text(text, domain, "zone file"), target)
     except (ZoneFileError, ZoneImportError) as error:
         raise InputError("text", str(error)) from error
     changes, notes = [], list(format_report(result))[: -len(list(format_summary(result)))]
@@ -262,8 +281,8 @@ async def approve(request: Request) -> Page | Redirect:
         for unit in (await request.cluster.client.list(ZONE_UNITS, namespace=request.path["namespace"])).items:
             for item in unit["spec"].get("recordSets", ()):
                 published[item["recordSetNamespace"], item["recordSetName"]] = item
-    rows = []
-    for each in await request.cluster.records(zone):
+    rows, records = [], await request.cluster.records(zone)
+    for each in records:
         item, blocked = published.get(each.key), find_condition(each.manifest, "Accepted") or {}
         outdated = item and item["observedGeneration"] != each.manifest["metadata"]["generation"]
         if each.status == "Deleting":
@@ -271,6 +290,8 @@ async def approve(request: Request) -> Page | Redirect:
         elif outdated or blocked.get("message") == BLOCKED_BY_GUARD.message:
             rows.append((each.name, each.type, format_content(each.type, item), _lines(each)))
     notes = [find_problems(zone, ())[0].message]
+    if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
+        notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
     return _plan_page(
         request, zone, token, rows=rows, notes=notes, heading="Approve the blocked change", verb="Approve"
     )
@@ -278,7 +299,7 @@ async def approve(request: Request) -> Page | Redirect:
 
 async def withdrawals(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await request.cluster.zone(request.path), dict[str, str]()
-    listed = await list_visible(client, RECORD_WITHDRAWALS, request.cluster.namespace, request.path["namespace"])
+    listed = await request.cluster.list_visible(RECORD_WITHDRAWALS, request.path["namespace"])
     found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
     waived, path = found.get(request.field("waive")), f"{zone_path(zone)}/withdrawals"
     with _collect(errors):
@@ -306,7 +327,7 @@ def _build_withdrawal(request: Request, zone: Manifest) -> Manifest:
     return {
         "apiVersion": API_VERSION,
         "kind": RECORD_WITHDRAWALS.kind,
-        "metadata": {"namespace": _record_namespace(request), "generateName": "withdrawal-", "labels": labels},
+        "metadata": {"namespace": _record_namespace(request, zone), "generateName": "withdrawal-", "labels": labels},
         "spec": {
             "zoneRef": ObjectKey.parse(zone)._asdict(),
             "provider": zone["spec"]["provider"],

@@ -12,51 +12,71 @@ from cli.api.conditions import find_condition, get_conditions
 from cli.api.connection import Connection
 from cli.console.traffic import Traffic
 from cli.doctor.finding import load_runbook
+from cli.record.access import Reader, is_partial
 from cli.record.store import Record, list_records, summarize_status
 from cli.zone.manifests import Manifest
-from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONES
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_UNITS
 from kube.errors import KubeError
 from kube.informer import Informer
-from kube.objects import ObjectKey
+from kube.objects import ObjectKey, ResourceRef
 
 IN_PROGRESS: Final = frozenset({"Pending", "Deleting", "Reconciling", "ProviderChangePending"})
 
 
-class Cluster:
-    """A connection with a cache of RecordSets, so that refreshing a large zone does not load the API server."""
+class Cluster(Reader):
+    """A reader that caches RecordSets and ZoneUnits, so that refreshing a large zone does not load the API server."""
 
     def __init__(self, connection: Connection, namespace: str | None, system_namespace: str) -> None:
-        self.connection, self.client = connection, connection.client
-        self.selected_namespace, self.namespace = namespace, namespace or connection.namespace
-        self.system_namespace = system_namespace
+        super().__init__(connection.client, namespace or connection.namespace)
+        self.connection, self.selected_namespace, self.system_namespace = connection, namespace, system_namespace
         self.traffic = Traffic()
-        self._watching = False
         self._decoded: dict[ObjectKey, Record] = {}
-        self._informer = Informer[Manifest](self.client, RECORD_SETS, dict, on_status=self._set_status)
-        self._informer.subscribe(lambda change: self._forget(change.key))
-        self._task = asyncio.create_task(self._informer.run())
+        self._watches: dict[tuple[ResourceRef, str], tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
-    def _set_status(self, error: KubeError | None) -> None:
-        self._watching = error is None
+    async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
+        if ref not in (RECORD_SETS, ZONE_UNITS):
+            return await super().list_objects(ref, namespace)
+        if (ref, namespace) not in self._watches or self._watches[ref, namespace][1].done():
+            informer = Informer[Manifest](self.client, ref, dict, namespace=namespace, on_status=_raise_error)
+            informer.subscribe(lambda change: self._forget(change.key))
+            self._watches[ref, namespace] = informer, asyncio.create_task(_run_until_error(informer))
+        informer, task = self._watches[ref, namespace]
+        await informer.attempted.wait()
+        if not informer.synced.is_set() and (error := await task):
+            raise error
+        return [obj for _, obj in informer.items()]
 
     def _forget(self, key: ObjectKey) -> None:
         self._decoded.pop(key, None)
 
     async def close(self) -> None:
-        self._task.cancel()
-        await asyncio.wait([self._task])
+        for _, task in list(self._watches.values()):
+            task.cancel()
+            await asyncio.wait([task])
 
     async def zone(self, path: Mapping[str, str]) -> Manifest:
-        return await self.client.get(ZONES, name=path["zone"], namespace=path["namespace"])
+        return await self.read_zone(ObjectKey(path["namespace"], path["zone"]))
 
     async def records(self, *zones: Manifest) -> list[Record]:
-        await self._informer.attempted.wait()
-        if not self._watching:  # The user cannot watch all namespaces, or the cache may be stale.
-            return await list_records(self.client, zones, self.namespace)
-        records = await list_records(self.client, zones, self.namespace, [obj for _, obj in self._informer.items()])
+        listed = await self.list_record_sets([ObjectKey.parse(each) for each in zones])
+        records = await list_records(self.client, zones, self.namespace, listed)
         # Records cache their formatted values, which every search reads.
         self._decoded |= {each.key: each for each in records if self._decoded.get(each.key) != each}
         return [self._decoded[each.key] for each in records]
+
+
+def _raise_error(error: KubeError | None) -> None:
+    if error:
+        raise error
+
+
+async def _run_until_error(informer: Informer[Manifest]) -> KubeError | None:
+    """Stop at the first error, so that the next request lists again instead of reading a stale cache."""
+    try:
+        await informer.run()
+    except KubeError as error:
+        return error
+    return None
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +112,7 @@ def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
         message = (find_condition(zone, "Programmed") or {})["message"].partition(" To confirm")[0]
         fix = "Review and approve the change, or restore the previous values."
         problems.insert(0, Problem(domain, "Approval required", message, fix, f"{path}/approve"))
-    if not get_conditions(zone):
+    if not get_conditions(zone) and not is_partial(zone):
         fix = "If this persists, check that the manager is running."
         problems.append(Problem(domain, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor"))
     if (dnssec := dnssec_status(zone)).get("phase") == "Error":
@@ -105,7 +125,7 @@ def _explain(objects: Iterable[tuple[str, Manifest, str]]) -> Iterator[Problem]:
         reason = summarize_status(obj)
         if reason == "Deleting":
             reason = (find_condition(obj, "Stalled") or {}).get("reason", reason)
-        if reason != "Programmed" and reason not in IN_PROGRESS:
+        if reason not in ("Programmed", "Shared") and reason not in IN_PROGRESS:
             meaning, fix = load_runbook().get(reason, ("", "Run `dns-api doctor`."))
             message = next(each.get("message") for each in get_conditions(obj) if each.get("reason") == reason)
             yield Problem(subject, reason, message or meaning, fix, path)

@@ -13,13 +13,14 @@ from typing import Any, Final
 from aiohttp import web
 
 from cli.api.connection import CommandError
-from cli.console.cluster import find_problems
-from cli.console.server import Page, Request
+from cli.console.cluster import find_problems, zone_path
+from cli.console.server import Page, Redirect, Request
 from cli.doctor.command import build_checks, run_check
-from cli.record.store import Record, infer_zone, list_visible, relative_name
+from cli.record.access import is_partial
+from cli.record.store import Record, get_zone, infer_zone, relative_name
 from cli.record.values import InputError, parse_name
 from cli.verify import VerifyRequest, build_probe_plan, compare, desired_record_set, has_body, is_rejected
-from cli.zone.command import gather
+from cli.zone.command import gather, missing_settings
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.history import format_content, read_history
 from cli.zone.manifests import zone_ref_key
@@ -31,7 +32,7 @@ from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
 from controllers.providers.external.comparison import format_answer
 from controllers.providers.external.config import ExternalConfig
-from kube.errors import Forbidden
+from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from zonemodel.name import NameTree
 from zonemodel.records import RecordType
@@ -54,15 +55,24 @@ def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:
     }
 
 
-async def zones(request: Request) -> Page:
-    cluster = request.cluster
-    found = await list_visible(cluster.client, ZONES, cluster.namespace)
+async def zones(request: Request) -> Page | Redirect:
+    cluster, errors = request.cluster, {}
+    if text := request.field("zone"):
+        try:
+            return Redirect(zone_path(await get_zone(cluster.client, text, cluster.namespace, partial=True)), "")
+        except (CommandError, Forbidden, NotFound) as error:
+            errors["zone"] = str(error)
+    try:
+        found, is_limited = await cluster.list_objects(ZONES), False
+    except Forbidden:
+        found, is_limited = await cluster.list_zones(), True
     members: dict[tuple[str, str], list[Record]] = defaultdict(list)
     for record in await cluster.records(*found):
         members[zone_ref_key(record.manifest)].append(record)
     rows = [(zone, len(own := members[ObjectKey.parse(zone)]), find_problems(zone, own)) for zone in found]
     rows.sort(key=lambda row: (not row[2], row[0]["spec"]["domainName"]))
-    return Page("zones", page=paginate(request, rows), problems=[each for row in rows for each in row[2]])
+    page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
+    return Page("zones", 422 if errors else 200, page=page, problems=problems, errors=errors, is_limited=is_limited)
 
 
 async def records(request: Request) -> Page:
@@ -99,17 +109,17 @@ async def trace(request: Request) -> Page:
     name = cuts[0].name if cuts else name
     types = sorted({each.type for each in matches}) or [RecordType.PTR if "arpa" in parse_name(text) else RecordType.A]
 
-    parsed, domain = parse_zone(zone), zone["spec"]["domainName"]
-    options = VerifyRequest(parsed.key.name, parsed.key.namespace, (), (), QUERY_TIMEOUT_S, cluster.system_namespace)
+    key, domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
+    options = VerifyRequest(key.name, key.namespace, (), (), QUERY_TIMEOUT_S, cluster.system_namespace)
     plan = ProbePlan(domain, (), timeout_s=QUERY_TIMEOUT_S)
     with suppress(Forbidden):  # Without access to the ZoneClass, follow the delegation.
-        plan = await build_probe_plan(cluster.client, parsed, (), options)
+        plan = plan if is_partial(zone) else await build_probe_plan(cluster.client, parse_zone(zone), (), options)
     plan = replace(plan, records=tuple(ProbeRecord(name, kind.code) for kind in types))
     probed = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
 
     claims = [parse_record_set({**each.manifest, "spec": {**each.manifest["spec"], "name": name}}) for each in matches]
     claims = [each for each in claims if has_body(each) and not is_rejected(each)]
-    compared = compare(probed, claims, [desired_record_set(each, parsed) for each in claims])
+    compared = compare(probed, claims, [desired_record_set(each, domain) for each in claims])
     results = {(row.server, row.desired.type): row.result for row in compared}
     answers = [
         (server, kind, format_answer(answer), answer.ttl_s, results.get((server, kind)))
@@ -121,14 +131,16 @@ async def trace(request: Request) -> Page:
 
 
 async def export(request: Request) -> web.Response:
-    notes = []
     try:
         manifests = await gather(request.cluster.client, request.path["zone"], request.path["namespace"])
+        notes = missing_settings(manifests)
     except Forbidden:
         zone = await request.cluster.zone(request.path)
+        if is_partial(zone):
+            raise
         kind = {"apiVersion": RECORD_SETS.api_version, "kind": RECORD_SETS.kind}
         manifests = [zone, *(each.manifest | kind for each in await request.cluster.records(zone))]
-        notes.append("the SOA settings, and any records in namespaces that you cannot read")
+        notes = ["the SOA settings, and any records in namespaces that you cannot read"]
     try:
         result = export_zone(manifests, ExportOptions(), int(time.time()))
     except ZoneExportError as error:

@@ -22,6 +22,7 @@ from yarl import URL
 from cli.api.conditions import find_condition
 from cli.api.connection import CommandError, format_api_error
 from cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
+from cli.record.access import is_partial
 from cli.record.store import summarize_status
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
 from kube.http_server import HttpLimits, is_trusted_host
@@ -83,7 +84,7 @@ class Console:
             loader=jinja2.PackageLoader("cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
         )
         self._templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
-        functions = (dnssec_status, find_condition, summarize_status, zone_path)
+        functions = (dnssec_status, find_condition, is_partial, summarize_status, zone_path)
         self._templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
         self.app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
         self.app.on_response_prepare.append(_add_headers)
@@ -128,6 +129,8 @@ class Console:
         form, is_post = await _read_form(request), request.method == "POST"
         if is_post and not _matches(form.pop("csrf", ""), self._csrf):
             raise web.HTTPForbidden(text="The form has no valid CSRF token. Reload the page and try again.")
+        if is_post:  # A Zone may have been re-created with another domain or provider.
+            self._cluster.partial_zones.clear()
         try:
             result = await view(Request(self._cluster, request.match_info, form, is_post))
         except KubeError as error:
@@ -149,7 +152,7 @@ class Console:
             case Unauthorized():
                 title, fix = "Your credentials were rejected", "renew them and restart the console"
             case Forbidden():
-                title, fix = "Access denied", "ask an administrator for access, or select a namespace with `-n`"
+                title = "Access denied"
             case ResourceNotServed():
                 title, fix = "A required resource is not installed", "run `dns-api doctor`"
             case NotFound():

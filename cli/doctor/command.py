@@ -19,6 +19,7 @@ from cli.doctor.installation import (
 from cli.doctor.rbac import check_rbac
 from cli.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
 from cli.flags import OutputFormat, OutputFormatOption, print_data
+from cli.record.access import Reader
 from cli.verify import SystemNamespaceOption
 from kube.client import Client
 from kube.errors import KubeError
@@ -38,7 +39,7 @@ def doctor_command(
             "-n",
             metavar="NAME",
             help="Namespace for the dry-run admission check. Default: the context's namespace, or `default`. "
-            "Objects are checked in all namespaces.",
+            "Objects are checked in all namespaces or, without that permission, in this one.",
         ),
     ] = None,
     system_namespace: SystemNamespaceOption = "dns-api-system",
@@ -68,6 +69,7 @@ def doctor_command(
 
 
 def build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
+    reader = Reader(client, namespace)
     return {
         "definitions": lambda: check_crds(client),
         "providers": lambda: check_providers(client),
@@ -75,10 +77,10 @@ def build_checks(client: Client, namespace: str, system: str) -> dict[str, Check
         "webhook": lambda: check_webhook(client, system),
         "rights": lambda: check_rbac(client, system),
         "manager": lambda: _as_iterator(check_lease(client, system)),
-        "objects": lambda: check_objects(client),
+        "objects": lambda: check_objects(reader),
         "servers": lambda: check_servers(client, system),
-        "delegation": lambda: check_delegations(client),
-        "dnssec": lambda: check_dnssec(client),
+        "delegation": lambda: check_delegations(reader),
+        "dnssec": lambda: check_dnssec(reader),
     }
 
 

@@ -17,6 +17,7 @@ from cli.api.conditions import pending_reasons
 from cli.api.installation import installed_name
 from cli.backup import dnssec_status
 from cli.doctor.finding import CheckResult, Finding, failed, from_api_error, ok, skipped, warning
+from cli.record.access import Reader
 from cli.verify import SERVER_SERVICE, list_ready_servers
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.probe.address import Address
@@ -42,11 +43,11 @@ _RECONCILED_RESOURCES: Final = (ZONE_CLASSES, *_IDENTITIES, ZONES, RECORD_SETS)
 Object = Mapping[str, Any]
 
 
-async def check_objects(client: Client) -> AsyncIterator[Finding]:
+async def check_objects(reader: Reader) -> AsyncIterator[Finding]:
     """Report each object that is not ready, or one OK finding for each healthy kind."""
     for ref in _RECONCILED_RESOURCES:
         try:
-            items = (await client.list(ref)).items
+            items = await reader.list_visible(ref)
         except ResourceNotServed:
             continue
         except KubeError as error:
@@ -78,9 +79,9 @@ async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding
             yield await _check_server(dns_client, server, address, [each["spec"]["domainName"] for each in zones])
 
 
-async def check_dnssec(client: Client) -> AsyncIterator[Finding]:
+async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:
     """Check the keys, signatures and DS records of signed Zones, and the delegations of their hosted children."""
-    zones = (await client.list(ZONES)).items
+    zones = await reader.list_visible(ZONES)
     hosted = {each["spec"]["domainName"]: each for each in zones if _is_programmed_hosted_zone(each)}
     cuts = None
     for zone in filter(dnssec_status, zones):
@@ -90,7 +91,7 @@ async def check_dnssec(client: Client) -> AsyncIterator[Finding]:
         if parent is None or not dnssec_status(hosted[parent]):
             continue
         if cuts is None:
-            specs = [unit["spec"] for unit in (await client.list(ZONE_UNITS)).items]
+            specs = [unit["spec"] for unit in await reader.list_visible(ZONE_UNITS)]
             cuts = {
                 (spec["zone"]["domainName"], item["name"])
                 for spec in specs
@@ -121,10 +122,10 @@ def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
     return ok("dnssec", name, f"{phase}; signatures are valid until {expiry}")
 
 
-async def check_delegations(client: Client) -> AsyncIterator[Finding]:
+async def check_delegations(reader: Reader) -> AsyncIterator[Finding]:
     """Check that each Zone is delegated to its `status.nameServers`."""
     resolver = DelegationResolver(NetworkDnsClient(), system_resolvers(), TIMEOUT_S)
-    zones = [each for each in (await client.list(ZONES)).items if (each.get("status") or {}).get("nameServers")]
+    zones = [each for each in await reader.list_visible(ZONES) if (each.get("status") or {}).get("nameServers")]
     for found in await map_concurrently(partial(_check_delegation, resolver), zones, 8):
         yield found
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import copy
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -140,6 +141,16 @@ class _ParsedObjects:
             withdrawals=dict(objects[RECORD_WITHDRAWALS]),
             waivers=dict(objects[RECORD_WITHDRAWAL_WAIVERS]),
         )
+
+
+def parse_state(objects: Mapping[ResourceRef, Iterable[Manifest]]) -> ClusterState:
+    """Parse listed objects. Malformed ones are ignored, as they are by the controllers."""
+    parsed = _ParsedObjects()
+    for ref, listed in objects.items():
+        for obj in listed:
+            with suppress(ValueError):
+                parsed.by_resource[ref][ObjectKey.parse(obj)] = PARSERS[ref](obj)
+    return parsed.snapshot()
 
 
 class DryRun:

@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cli.api.conditions import ConditionGoal, DeletionGoal, WaitState, find_condition, is_current, pending_reasons
 from cli.api.connection import CommandError
+from cli.record.access import Reader, is_partial
 from cli.record.store import Record, summarize_status
 from cli.record.values import InputError, parse_value
-from cli.zone.builder import ImportTarget, build_record_set
-from cli.zone.manifests import Manifest
+from cli.zone.builder import build_record_set
+from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
-from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.meta import ProviderRef
 from controllers.api.record_set import parse_record_set
 from controllers.api.zone_history import DELETED_BY_ANNOTATION
 from kube.client import Client
@@ -115,7 +116,8 @@ class ZoneEditor:
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
         """Delete some values, or the whole record set."""
         if (old := self.find(name, kind)) is None:
-            raise InputError("name", f"{self._domain} has no {kind} record at {name}; see `dns-api record list`")
+            scope = " that you can read" if is_partial(self._zone) else ""
+            raise InputError("name", f"{self._domain} has no {kind} record at {name}{scope}; see `dns-api record list`")
         present = {canonical_rdata(kind.code, wire): text for wire, text in zip(old.rdatas, old.values, strict=True)}
         removed = self._parse(kind, values, old)
         if not removed.keys() <= present.keys():
@@ -130,8 +132,7 @@ class ZoneEditor:
             manifest = {**old.manifest, "spec": {key: value for key, value in spec.items() if value is not None}}
             return self._change(old, replace(old, manifest=manifest))
         zone, spec = ObjectKey.parse(self._zone), self._zone["spec"]
-        refs = NamespacedRef(**spec["zoneClassRef"]), ProviderRef(**spec["provider"])
-        manifest = build_record_set(name, kind, fields, ImportTarget(zone.name, self._namespace, *refs))
+        manifest = build_record_set(name, kind, fields, zone.name, self._namespace, ProviderRef(**spec["provider"]))
         if zone.namespace != self._namespace:
             manifest["spec"]["zoneRef"]["namespace"] = zone.namespace
         usual, numbers = manifest["metadata"]["name"], count(2)
@@ -180,23 +181,32 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             manifest = {**manifest, "metadata": live}
 
 
-async def plan_changes(client: Client, changes: Sequence[Change]) -> PlanReport | None:
+async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport | None:
     """Validate changes on the API server, which raises KubeError, and predict their effect as `dns-api plan` does.
 
     Returns None if the user cannot read the objects that the prediction needs.
     """
     # These are slow to import, and most commands do not plan.
-    from cli.objects.apply import ApplyOptions
-    from cli.plan.command import list_objects
-    from cli.plan.dry_run import DryRun
+    from cli.plan.dry_run import PARSERS, parse_state
     from cli.plan.report import PlanReport
     from controllers.core.zoneunit.dry_run import make_plan
 
-    checked, now = [await _write(client, each, dry_run=True) for each in changes], format_now()
+    checked, now = [await _write(reader.client, each, dry_run=True) for each in changes], format_now()
     try:
-        before = DryRun(await list_objects(client), ApplyOptions(""), now).before
+        objects = {ref: await reader.list_objects(ref) for ref in PARSERS}
     except Forbidden:
         return None
+    # ZoneUnit items stay as they are without their RecordSets, so programmed ones at other names need no evaluation.
+    # Only a delegation can affect another zone.
+    zones, names = {zone_ref_key(each.record.manifest) for each in changes}, {each.record.name for each in changes}
+    delegates = any(each.record.type is RecordType.NS for each in changes)
+
+    def is_related(obj: Manifest) -> bool:
+        if zone_ref_key(obj) not in zones:
+            return delegates
+        return obj["spec"]["name"] in names or summarize_status(obj) != "Programmed"
+
+    before = parse_state(objects | {RECORD_SETS: list(filter(is_related, objects[RECORD_SETS]))})
     claims = dict(before.record_sets)
     for each in checked:
         metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})

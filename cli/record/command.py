@@ -13,12 +13,12 @@ from typer.core import TyperCommand
 
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
+from cli.record.access import Reader, is_partial
 from cli.record.changes import Change, ZoneEditor, apply_changes, discard_rejected, plan_changes, wait_for_changes
-from cli.record.store import get_zone, infer_zone, list_records, list_visible, record_namespace, relative_name
+from cli.record.store import get_zone, infer_zone, list_records, record_namespace, relative_name
 from cli.record.values import InputError, parse_ttl, parse_type
 from cli.table import TableWriter
 from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests
-from controllers.api.group import ZONES
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
 from zonemodel.name import is_at_or_below
@@ -53,7 +53,7 @@ class CommonFlags(ConnectionFlags):
 
     def print_list(self, objects: Sequence[Manifest], rows: Sequence[Sequence[str]], if_empty: str) -> None:
         if self.output is not OutputFormat.TABLE:
-            print_objects(objects, self.output)
+            print_objects([each for each in objects if not is_partial(each)], self.output)
         else:
             typer.echo("\n".join(TableWriter().format_rows(rows)) if objects else if_empty, err=not objects)
 
@@ -184,8 +184,10 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
 
     async def build(client: Client) -> list[Change]:
         kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl.removeprefix("\0"))
-        zone = await (get_zone(client, record.zone, own) if record.zone else infer_zone(client, record.name, own))
-        namespace = record_namespace(flags.namespace, own, zone["metadata"]["namespace"])
+        zone = await (
+            get_zone(client, record.zone, own, partial=True) if record.zone else infer_zone(client, record.name, own)
+        )
+        namespace = record_namespace(flags.namespace, own, zone)
         force = record.force or (flags.dry_run and flags.output is not OutputFormat.TABLE)  # A manifest for GitOps.
         editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=force)
         name, values = relative_name(record.name, zone), group_values(kind, args)
@@ -209,7 +211,7 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
     async def run(client: Client) -> int:
         changes = await write(client, MAX_ATTEMPTS)
         if flags.dry_run:
-            await _check_plan(client, changes)
+            await _check_plan(Reader(client, own), changes)
         elif flags.wait and (problems := await with_progress(wait_for_changes(client, changes, flags.timeout_s))):
             raise wait_error(problems, discarded=len(changes) == 1 and bool(await discard_rejected(client, changes)))
         lines = [line for each in reversed(changes) for line in each.format_lines()]
@@ -225,8 +227,8 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
     run_with_client(connection, run)
 
 
-async def _check_plan(client: Client, changes: Sequence[Change]) -> None:
-    if (report := await plan_changes(client, changes)) is None:
+async def _check_plan(reader: Reader, changes: Sequence[Change]) -> None:
+    if (report := await plan_changes(reader, changes)) is None:
         typer.echo("warning: no permission to check grants and conflicts with other namespaces", err=True)
     elif report.counts["rejected"]:
         raise CommandError("\n".join(["the change would be rejected", *report.format_lines()]))
@@ -252,7 +254,9 @@ def list_command(
     async def show(client: Client) -> int:
         text, subtree, wanted = zone or name, name if zone else None, kind and parse_type(kind)
         try:
-            zones = [await get_zone(client, text, own)] if text else await list_visible(client, ZONES, own)
+            zones = (
+                [await get_zone(client, text, own, partial=True)] if text else await Reader(client, own).list_zones()
+            )
         except InputError:
             if zone or not name:
                 raise
@@ -271,6 +275,8 @@ def list_command(
             for each in records
             for value in each.values or [f"alias {each.alias}"]
         )
+        for each in filter(is_partial, zones):
+            typer.echo(f"warning: you cannot see other teams' records in {each['spec']['domainName']}", err=True)
         flags.print_list([each.manifest for each in records], rows, "no records found; see `dns-api record add --help`")
         return 0
 

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from cli.api.conditions import find_condition, is_current
 from cli.api.connection import CommandError
+from cli.record.access import Reader, is_partial
 from cli.record.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.endpoint import (
@@ -20,11 +21,11 @@ from controllers.api.endpoint import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import DNSSEC_LABEL, RECORD_SETS, ZONES
+from controllers.api.group import DNSSEC_LABEL, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative_to, validate_owner_name
 from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.rdata import format_rdata
@@ -59,6 +60,8 @@ class Owner:
 def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None = None) -> Owner | None:
     """Return None for an object that is edited by hand. `sources` names the source of each EndpointRecordSet."""
     metadata = obj["metadata"]
+    if is_partial(obj):
+        return Owner(f"namespace {metadata['namespace']}", "ask its team to change or delete the record", True)
     labels, annotations = metadata.get("labels") or {}, metadata.get("annotations") or {}
     if labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER:
         key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
@@ -76,7 +79,9 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
 
 
 def summarize_status(obj: Mapping[str, Any]) -> str:
-    """Return Programmed, Pending, Deleting, or the reason why a Zone or RecordSet is not programmed."""
+    """Return Programmed, Pending, Deleting, Shared, or the reason why a Zone or RecordSet is not programmed."""
+    if is_partial(obj) and "status" not in obj:
+        return "Shared"
     if obj["metadata"].get("deletionTimestamp"):
         return "Deleting"
     for name in ("Accepted", "Programmed"):
@@ -140,32 +145,16 @@ class Record:
         return tuple(format_rdata(self.type.code, each) for each in self.rdatas)
 
 
-async def list_visible(client: Client, ref: ResourceRef, *namespaces: str) -> list[Manifest]:
-    """List objects in all namespaces or, without that permission, in those of `namespaces` that the user can read."""
-    try:
-        return list((await client.list(ref)).items)
-    except Forbidden:
-        lists = []
-        for namespace in dict.fromkeys(namespaces):
-            with suppress(Forbidden):
-                lists.append(await client.list(ref, namespace=namespace))
-        if not lists:
-            raise
-        return [item for each in lists for item in each.items]
-
-
 async def list_records(
     client: Client, zones: Sequence[Manifest], namespace: str, listed: Sequence[Manifest] | None = None
 ) -> list[Record]:
     """Return the records of `zones` that the user can read, in DNS order. `namespace` is the user's own."""
     domains = {ObjectKey.parse(zone): zone["spec"]["domainName"] for zone in zones}
-    if listed is None:  # The caller has no cache of RecordSets.
-        listed = await list_visible(client, RECORD_SETS, namespace, *(key.namespace for key in domains))
-    members = [each for each in listed if zone_ref_key(each) in domains]
+    members = await Reader(client, namespace).list_record_sets(list(domains)) if listed is None else listed
     sources = {}
     if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):
         with suppress(Forbidden, ResourceNotServed):
-            for each in await list_visible(client, ENDPOINT_RECORD_SETS, namespace):
+            for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS):
                 kind = each["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
                 if source := each["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}"):
                     sources[ObjectKey.parse(each)] = f"{kind.capitalize()} {source}"
@@ -173,24 +162,43 @@ async def list_records(
     return sorted(records, key=lambda each: (each.fqdn.split(".")[::-1], each.type))
 
 
-async def get_zone(client: Client, text: str, namespace: str) -> Manifest:
-    """Find a Zone by name, NAMESPACE/NAME, domain or network, preferring `namespace`. Raises InputError."""
+async def get_zone(client: Client, text: str, namespace: str, *, partial: bool = False) -> Manifest:
+    """Find a Zone by name, NAMESPACE/NAME, domain or network, preferring `namespace`. Raises CommandError.
+
+    With `partial`, the user does not need permission to read it.
+    """
     scope, slash, name = text.partition("/")
     qualified = bool(slash) and not (scope.isdigit() or name.isdigit())  # Networks and RFC 2317 names have a slash too.
-    zones = await list_visible(client, ZONES, scope if qualified else namespace)
-    if qualified:
-        zones, text = [each for each in zones if each["metadata"]["namespace"] == scope], name
+    reader, zones = Reader(client, namespace), list[Manifest]()
+    if not qualified:
+        zones = await reader.list_zones()
+    else:
+        try:
+            text, zones = name, await reader.list_objects(ZONES, scope)
+        except Forbidden:
+            text = parse_name(name)
+            zones = [await reader.read_zone(ObjectKey(scope, text))]
     matches = [each for each in zones if ObjectKey.parse(each) == (scope if qualified else namespace, text)] or [
         each for each in zones if each["metadata"]["name"] == text or each["spec"]["domainName"] == parse_domain(text)
     ]
     if not matches:
-        raise InputError("zone", f"no Zones match {text}; see `dns-api zone list`")
-    return _choose(matches, namespace)
+        raise InputError("zone", f"no Zones match {text}; see `dns-api zone list`{await _access_hint(client)}")
+    zone = _choose(matches, namespace)
+    if is_partial(zone) and not partial:
+        raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner to run this command")
+    return zone
+
+
+async def _access_hint(client: Client) -> str:
+    with suppress(Forbidden):
+        await client.list(ZONES)
+        return ""
+    return "\n  you cannot list all Zones; specify another team's zone as NAMESPACE/NAME"
 
 
 async def infer_zone(client: Client, text: str, namespace: str) -> Manifest:
     """Find the Zone with the longest domain that contains a name or address. Raises InputError."""
-    name, zones = parse_name(text), await list_visible(client, ZONES, namespace)
+    name, zones = parse_name(text), await Reader(client, namespace).list_zones()
     zones = [each for each in zones if is_at_or_below(name, each["spec"]["domainName"])]
     # Another tenant must not be able to attract records by declaring a Zone that is refused.
     zones = [each for each in zones if each["metadata"]["namespace"] == namespace or not _is_refused(each)] or zones
@@ -198,7 +206,7 @@ async def infer_zone(client: Client, text: str, namespace: str) -> Manifest:
     if not domains:
         argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
         hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
-        raise InputError("name", f"no Zone contains {name}; {hint}")
+        raise InputError("name", f"no Zone contains {name}; {hint}{await _access_hint(client)}")
     return _choose([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
 
 
@@ -214,9 +222,11 @@ def _choose(zones: list[Manifest], namespace: str) -> Manifest:
     return zones[0]
 
 
-def record_namespace(selected: str | None, of_context: str, of_zone: str) -> str:
+def record_namespace(selected: str | None, of_context: str, zone: Manifest) -> str:
     """Return the namespace for a new RecordSet."""
-    return selected or (of_zone if of_context == "default" else of_context)
+    return selected or (
+        zone["metadata"]["namespace"] if of_context == "default" and not is_partial(zone) else of_context
+    )
 
 
 def relative_name(text: str, zone: Manifest) -> OwnerName:

@@ -240,18 +240,23 @@ def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifes
 
 
 def build_record_set(
-    owner: OwnerName, record_type: RecordType, fields: Mapping[str, Any], target: ImportTarget
+    owner: OwnerName,
+    record_type: RecordType,
+    fields: Mapping[str, Any],
+    zone_name: str,
+    namespace: str | None,
+    provider: ProviderRef,
 ) -> Manifest:
     """Build a RecordSet with the spec `fields` that are not None."""
     spec = {
-        "zoneRef": {"name": target.zone_name},
-        "provider": target.provider.dump(),
+        "zoneRef": {"name": zone_name},
+        "provider": provider.dump(),
         "type": record_type.value,
         "name": owner,
         **{key: value for key, value in fields.items() if value is not None},
     }
-    name = record_set_object_name(target.zone_name, owner, record_type)
-    return {"apiVersion": API_VERSION, "kind": "RecordSet", "metadata": _metadata(name, target.namespace), "spec": spec}
+    name = record_set_object_name(zone_name, owner, record_type)
+    return {"apiVersion": API_VERSION, "kind": "RecordSet", "metadata": _metadata(name, namespace), "spec": spec}
 
 
 def _metadata(name: str, namespace: str | None) -> Manifest:

@@ -17,6 +17,7 @@ from cli.api.connection import CommandError, ContextOption, KubeconfigOption, Na
 from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
 from cli.flags import parse_duration, with_option_groups
 from cli.ownership.command import CLOUDFLARE_TOKEN_ENV, CLOUDFLARE_URL_ENV
+from cli.record.access import Reader
 from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
 from cli.zone.apply import apply_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
@@ -24,13 +25,13 @@ from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.history_command import history_command, rollback_command
 from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
 from cli.zone.lifecycle_command import create_command, delete_command, list_command
-from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests, zone_ref_key
+from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef
 from kube.client import Client
-from kube.errors import NotFound, ResourceNotServed
-from kube.objects import ResourceRef
+from kube.errors import Forbidden, NotFound, ResourceNotServed
+from kube.objects import ObjectKey, ResourceRef
 from ownership.errors import BackendError
 from zonemodel.name import validate_domain_name
 from zonemodel.zonefile.codec import ZoneFileError, format_zone_file, parse_zone_text
@@ -57,6 +58,8 @@ def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
             found.extend(await gather(client, query.name, query.namespace or connection.namespace))
         except NotFound as error:
             raise CommandError(f"Zone {query.namespace or connection.namespace}/{query.name} does not exist") from error
+        for line in missing_settings(found):
+            typer.echo(f"warning: skipped {line}", err=True)
         return 0
 
     run_with_client(connection, read)
@@ -69,18 +72,23 @@ async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     reference = zone["spec"]["zoneClassRef"]
     zone_class = await _get_optional(client, ZONE_CLASSES, reference["name"], reference.get("namespace", namespace))
     hosted = await _get_optional(client, HOSTED_ZONES, name, namespace)
-    listed = await client.list(RECORD_SETS)
-    members = [each for each in listed.items if zone_ref_key(each) == (namespace, name)]
+    members = await Reader(client, namespace).list_record_sets([ObjectKey(namespace, name)], complete=True)
     found = [(ZONES, zone), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
     ]
     return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
 
 
+def missing_settings(gathered: Sequence[Manifest]) -> list[str]:
+    kinds = {each["kind"] for each in gathered}
+    is_missing = HOSTED_ZONES.kind in kinds and ZONE_CLASSES.kind not in kinds
+    return ["the SOA settings and name server addresses, because you cannot read the ZoneClass"] if is_missing else []
+
+
 async def _get_optional(client: Client, ref: ResourceRef, name: str, namespace: str) -> dict[str, Any] | None:
     try:
         return await client.get(ref, name=name, namespace=namespace)
-    except (NotFound, ResourceNotServed):
+    except (Forbidden, NotFound, ResourceNotServed):
         return None
 
 

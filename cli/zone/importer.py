@@ -216,7 +216,8 @@ class _Importer:
     def _admit(self, rrset: RRset, kind: RecordType, body: Mapping[str, Any]) -> Manifest | None:
         owner = self._source.relative(rrset.owner)
         fields = {"ttl": rrset.ttl_s, **body, **self._provider_fields(rrset, owner, kind)}
-        manifest = build_record_set(owner, kind, fields, self._target)
+        target = self._target
+        manifest = build_record_set(owner, kind, fields, target.zone_name, target.namespace, target.provider)
         if occlusion := self._occlusions.find_occlusion(rrset):
             self._skip(owner, kind, SkipReason.OCCLUDED, occlusion)
         elif is_ownership_name(Fqdn(f"{owner}.{self._domain}"), self._domain):

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from cli.api.connection import CommandError
 from cli.api.installation import find_up_address
-from cli.record.store import list_visible
+from cli.record.access import Reader
 from cli.record.values import REVERSE_SUFFIXES, parse_name
 from cli.zone.builder import Apex, ImportTarget, ZoneImportError, build_zone_manifests, zone_object_name
 from cli.zone.manifests import Manifest
@@ -34,12 +34,14 @@ async def build_zone(
     namespace: str,
     *,
     zone_class: str | None = None,
+    provider: str = "",
     name_servers: Sequence[str] = (),
     dnssec: bool = False,
 ) -> list[Manifest]:
     """Return a new Zone, preceded by a hosted ZoneClass if no existing one fits. Raises CommandError.
 
-    `zone_class` is [NAMESPACE/]NAME, and each name server is NAME[=ADDRESS,...].
+    `zone_class` is [NAMESPACE/]NAME, and each name server is NAME[=ADDRESS,...]. `provider` is NAME[/VERSION], and is
+    used if the user cannot read `zone_class`.
     """
     name = zone_object_name(Fqdn(domain))
 
@@ -52,7 +54,17 @@ async def build_zone(
             raise CommandError(f"invalid --name-server: {error.__cause__}") from error
 
     scope, _, wanted = (zone_class or "").rpartition("/")
-    classes = list(map(parse_zone_class, await list_visible(client, ZONE_CLASSES, scope or namespace)))
+    try:
+        classes = list(map(parse_zone_class, await Reader(client, scope or namespace).list_visible(ZONE_CLASSES)))
+    except Forbidden:
+        if not wanted:
+            raise
+        if dnssec or not provider:
+            fix = "omit --dnssec, because the class decides" if dnssec else "set --provider, such as hosted or route53"
+            raise CommandError(f"you cannot read ZoneClass {zone_class}; {fix}") from None
+        short, _, version = provider.partition("/")
+        ref = ProviderRef(name=short if "." in short else f"{short}.{GROUP}", version=version or "v1alpha1")
+        return build(ObjectKey(scope or namespace, wanted), ref)
     labels = {"kubernetes.io/metadata.name": namespace}
     with suppress(Forbidden):
         labels = (await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {})
@@ -60,7 +72,8 @@ async def build_zone(
         usable = [each for each in classes if each.key == (scope or namespace, wanted)]
         usable = usable or [each for each in classes if not scope and each.meta.name == wanted]
         if not usable:
-            raise CommandError(f"ZoneClass {zone_class} does not exist; see `dns-api get zoneclasses -A`")
+            where = "" if scope else " in a namespace that you can read"
+            raise CommandError(f"ZoneClass {zone_class} does not exist{where}; specify one as NAMESPACE/NAME")
     else:
         usable = [
             each
@@ -112,7 +125,7 @@ async def _servers(client: Client, domain: str, classes: Sequence[ZoneClass]) ->
             return list(_parameters(each)["nameServers"])
     if not address:
         raise CommandError(
-            f"no ZoneClass allows {domain}; set --zone-class NAMESPACE/NAME, or use the built-in name server "
+            f"no ZoneClass that you can read allows {domain}; set --zone-class NAMESPACE/NAME, or use the built-in name server "
             "with --name-server NAME=ADDRESS"
         )
     return [{"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}]

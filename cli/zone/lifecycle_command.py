@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Annotated, Final
 
 import typer
@@ -12,16 +11,16 @@ import typer
 from cli.api.conditions import DeletionGoal, WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, run_with_client
 from cli.backup import dnssec_status
+from cli.record.access import Reader, is_partial
 from cli.record.changes import Change, apply_changes, is_rejected, is_served, wait_for
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
-from cli.record.store import Record, find_owner, get_zone, list_records, list_visible, summarize_status
+from cli.record.store import Record, find_owner, get_zone, list_records, summarize_status
 from cli.record.values import parse_domain
 from cli.zone.lifecycle import build_zone, class_key, create_zone, delete_dedicated_class, zones_of_class
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
-from kube.errors import Forbidden
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from zonemodel.name import ancestors
@@ -45,6 +44,12 @@ def create_command(
         list[str] | None,
         typer.Option(metavar="NAME[=ADDRESS,...]", help="Name server for a new hosted ZoneClass. Repeatable."),
     ] = None,
+    provider: Annotated[
+        str,
+        typer.Option(
+            metavar="NAME[/VERSION]", help="Provider of a --zone-class that you cannot read.", show_default=False
+        ),
+    ] = "",
     dnssec: Annotated[bool, typer.Option("--dnssec", help="Sign the zone.")] = False,
     *,
     flags: WriteFlags,
@@ -55,11 +60,13 @@ def create_command(
     """
     if zone_class and name_server:
         raise typer.BadParameter("cannot be combined with --zone-class", param_hint="--name-server")
+    if provider and not zone_class:
+        raise typer.BadParameter("requires --zone-class", param_hint="--provider")
     connection = flags.connect()
     namespace = connection.namespace
 
     async def create(client: Client) -> int:
-        domain, zones = parse_domain(name), await list_visible(client, ZONES, namespace)
+        domain, zones = parse_domain(name), await Reader(client, namespace).list_visible(ZONES)
         same = (each for each in zones if each["spec"]["domainName"] == domain)
         if existing := next((each for each in same if each["metadata"]["namespace"] == namespace), None):
             if zone_class or name_server or dnssec:
@@ -69,7 +76,13 @@ def create_command(
             flags.report(f"zone {domain} already exists")
         else:
             manifests = await build_zone(
-                client, domain, namespace, zone_class=zone_class, name_servers=name_server or (), dnssec=dnssec
+                client,
+                domain,
+                namespace,
+                zone_class=zone_class,
+                provider=provider,
+                name_servers=name_server or (),
+                dnssec=dnssec,
             )
             zone = await create_zone(client, manifests, dry_run=flags.dry_run)
             verb, new = "would create" if flags.dry_run else "created", "the new " if manifests[1:] else ""
@@ -101,13 +114,15 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
 
     async def show(client: Client) -> int:
         zones = [
-            each for each in await list_visible(client, ZONES, namespace) if all_namespaces or flags.includes(each)
+            each
+            for each in await Reader(client, namespace).list_zones()
+            if all_namespaces or is_partial(each) or flags.includes(each)
         ]
         counts = Counter(zone_ref_key(each.manifest) for each in await list_records(client, zones, namespace))
         rows = []
         for zone in zones:
             spec, key = zone["spec"], ObjectKey.parse(zone)
-            setup = spec["provider"]["name"].partition(".")[0], class_key(zone).name
+            setup = spec["provider"]["name"].partition(".")[0], "-" if is_partial(zone) else class_key(zone).name
             state = str(counts[key]), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
             rows.append((spec["domainName"], key.namespace, *setup, *state))
         flags.print_list(zones, [HEADER, *sorted(rows)], "no zones found; create one with `dns-api zone create DOMAIN`")
@@ -137,8 +152,6 @@ def delete_command(
         for label, owner in [(subject, find_owner(zone)), *((str(each), each.owner) for each in records)]:
             if owner:
                 owner.require_editable(label, force)
-        if hidden := await _hidden_namespaces(client, zone, records):
-            raise CommandError(f"{subject} has records that you cannot read in {', '.join(hidden)}; have them deleted")
         content = pluralize(len(records), "record set")
         if records and not with_records:
             raise CommandError(f"{subject} has {content}; to delete everything, add --with-records")
@@ -153,17 +166,6 @@ def delete_command(
         return 0
 
     run_with_client(connection, delete)
-
-
-async def _hidden_namespaces(client: Client, zone: Manifest, visible: Sequence[Record]) -> list[str]:
-    """Return the other namespaces that publish records in a zone, but none of `visible`."""
-    key, found = ObjectKey.parse(zone), set[str]()
-    with suppress(Forbidden):
-        for unit in (await client.list(ZONE_UNITS, namespace=key.namespace)).items:
-            if unit["spec"]["zone"]["ref"] == key._asdict():
-                items = unit["spec"].get("recordSets", ())
-                found |= {each["recordSetNamespace"] for each in items if not each.get("deletionRequested")}
-    return sorted(found - {key.namespace, *(each.key.namespace for each in visible)})
 
 
 async def _delete(client: Client, zone: Manifest, flags: WriteFlags, records: Sequence[Record] = ()) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Annotated, Any
 
 from pydantic import Field
@@ -100,3 +101,15 @@ class ZoneStatus(Model):
 
 Zone = ApiObject[ZoneSpec, ZoneStatus]
 parse_zone = make_parser(ZoneSpec, ZoneStatus)
+
+
+def format_provider_hint(zone: Zone) -> str:
+    """Describe the provider that a Zone's RecordSets need. Clients parse this text, so it must stay compatible."""
+    provider = zone.spec.provider
+    return f"the zone {zone.spec.domain_name} uses {{name: {provider.name}, version: {provider.version}}}"
+
+
+def parse_provider_hint(message: str) -> dict[str, Any] | None:
+    """Return the fields of a Zone's spec from a message that contains a provider hint."""
+    found = re.search(r"the zone (\S+) uses \{name: (\S+), version: (\S+)\}", message)
+    return {"domainName": found[1], "provider": {"name": found[2], "version": found[3]}} if found else None

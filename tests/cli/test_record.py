@@ -8,7 +8,7 @@ import shlex
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import dns.message
 import dns.query
@@ -16,13 +16,16 @@ import pytest
 import yaml
 
 from cli.api.connection import CommandError
+from cli.plan.dry_run import PARSERS
 from cli.record.changes import ZoneEditor, apply_changes, wait_for_changes
 from cli.record.command import group_values
 from cli.record.store import Record, find_owner, get_zone, infer_zone, list_records
 from cli.record.values import InputError, parse_domain, parse_value
 from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
+from controllers.api.group import RECORD_SETS
+from kube.client import Client
 from kube.config import connect
-from kube.errors import Conflict
+from kube.errors import Conflict, Forbidden
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.conftest import Up
 from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
@@ -152,10 +155,27 @@ def test_zone_with_unreadable_records_is_kept(cli: Cli, served_zone: str, monkey
     cli.ok("apply", "-f", "-", stdin=to_yaml(manifest("Zone", "zone", zone["spec"] | {"allowedRecordSets": [grant]})))
     cli.ok("wait", "zone/zone")
     tenant, record = cli.in_namespace("default"), (f"www.{served_zone}", "A", "192.0.2.5")
-    tenant.ok("record", "add", *record)
-    monkeypatch.setattr("cli.zone.lifecycle_command.list_records", AsyncMock(return_value=[]))
-    assert "cannot read in default" in cli.fails("zone", "delete", served_zone)
+    send, readable = Client._send, "default"
+
+    async def authorize(client: Client, method: str, path: str, *args: Any, **kwargs: Any) -> Any:
+        if f"/namespaces/{readable}/" not in path:
+            raise Forbidden("denied by RBAC", code=403)
+        return await send(client, method, path, *args, **kwargs)
+
+    monkeypatch.setattr(Client, "_send", authorize)
+    tenant.ok("record", "add", *record, f"--zone={cli.namespace}/zone")
+    readable = str(cli.namespace)
+    assert "managed by namespace default" in cli.fails("zone", "delete", served_zone, "--with-records", "--force")
+    readable = "default"
     tenant.ok("record", "delete", *record)
+
+
+def test_preview_evaluates_only_related_records(cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www"), record_set("other")))
+    cli.ok("wait", "recordsets")
+    monkeypatch.setitem(PARSERS, RECORD_SETS, parse := Mock(wraps=PARSERS[RECORD_SETS]))
+    cli.ok("record", "add", f"www.{served_zone}", "TXT", "text", "--dry-run")
+    assert [call.args[0]["spec"]["name"] for call in parse.call_args_list] == ["www"]
 
 
 async def test_refused_zone_of_another_tenant_is_not_inferred() -> None:

@@ -52,6 +52,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
         "tests/cluster/test_lifecycle.py",
         "tests/cluster/test_doctor.py",
         "tests/cluster/test_release.py",
+        "tests/cluster/test_user_roles.py",
     ),
     "external zones and endpoints": (
         *PARALLEL,

@@ -7,7 +7,7 @@ no special handling.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
 from typing import Any, Final, Protocol
@@ -17,7 +17,7 @@ import structlog
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.provider import Provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, format_provider_hint
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.contract import ContractCache
 from controllers.core.providercontract.extension_kind import ExtensionKind, ObjectValidator
@@ -281,8 +281,12 @@ class AdmissionHandlers:
     async def _validate_record_set(self, request: AdmissionRequest) -> dict[str, Any]:
         if request.operation not in WRITES or _is_unchanged("spec", request):
             return allow(request.uid)
-        resolution, domain = await self._resolve(request), await self._lookup_domain(request)
+        resolution, zone = await self._resolve(request), await self._lookup_zone(request)
+        domain = zone.spec.domain_name if zone else None
         if errors := validate_record_set(request.object, request.old, resolution, domain):
+            for index, error in enumerate(errors):
+                if zone and error.field == "spec.provider" and request.old is None:  # A tenant cannot read the Zone.
+                    errors[index] = replace(error, allowed=f"{error.allowed}; {format_provider_hint(zone)}")
             return deny(request, errors)
         return allow(request.uid, list(record_set_warnings(request.object, domain)))
 
@@ -315,14 +319,13 @@ class AdmissionHandlers:
         ref = provider_ref(request.object)
         return self._contracts.storage(await self._reader.provider(ref.name), ref.name) if ref else None
 
-    async def _lookup_domain(self, request: AdmissionRequest) -> str | None:
-        """Return the domain name of a RecordSet's Zone, or None if the Zone does not exist."""
+    async def _lookup_zone(self, request: AdmissionRequest) -> Zone | None:
+        """Return a RecordSet's Zone, or None if it does not exist."""
         zone_ref = Field("", request.object).at("spec.zoneRef")
         namespace, name = zone_ref.child("namespace").text or request.namespace, zone_ref.child("name").text
         if not namespace or not name or not is_subdomain(name):
             return None
-        zone = await self._reader.zone(ObjectKey(namespace, name))
-        return zone.spec.domain_name if zone else None
+        return await self._reader.zone(ObjectKey(namespace, name))
 
 
 def _make_handler(section: str | None, validate: Validator) -> Handler:

@@ -121,7 +121,8 @@ async def test_namespace_permissions_apply(
             sign_in(str(server.make_url("/?token=t"))) as session,
         ):
             assert served_zone in (await session.send("/"))[1]
-            assert (await session.send("/zones/default/zone"))[0] == 403
+            assert (await session.send("/zones/default/zone"))[0] == 404
+            assert (await session.send(f"{zone}/history"))[0] == 403
             form = {"name": "www", "values": "192.0.2.7"}
             form["confirm"] = form_value((await session.send(f"{zone}/record", form))[1], "confirm")
             methods.remove("POST")
@@ -146,7 +147,6 @@ async def test_edits_use_current_records_and_the_context_namespace(
     async with connect(up.kubeconfig) as client:
         cluster, path = Cluster(Connection(client, "tenant", "test"), None, "system"), f"/zones/{namespace}/zone/record"
         stale = await cluster.records(await cluster.zone({"namespace": namespace, "zone": "zone"}))
-        await cluster.close()
         monkeypatch.setattr(cluster, "records", AsyncMock(return_value=stale))
         await asyncio.to_thread(cli.ok, "record", "set", served_zone, "A", "192.0.2.2")
         async with (
@@ -155,6 +155,7 @@ async def test_edits_use_current_records_and_the_context_namespace(
         ):
             assert "192.0.2.2" in (await session.send(f"{path}?key={stale[0].key}"))[1]
             assert "tenant" in (await session.send(path, {"name": "www", "values": "192.0.2.3"}))[1]
+        await cluster.close()
 
 
 async def test_up_avoids_a_taken_port_and_its_console_ends_with_it(tmp_path: Path) -> None:
