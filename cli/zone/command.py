@@ -29,6 +29,7 @@ from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_man
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef
+from controllers.core.providercontract.field import is_subdomain
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -166,6 +167,10 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     ) -> None:
         options = ExportOptions(zone, namespace, tuple(name_server or ()), serial)
         with _exit_on_error():
+            if sources and not zone and not (first := Path(sources[0])).exists() and is_subdomain(str(first)):
+                raise ManifestError(
+                    f"the file {first} does not exist; to export a Zone from the API server, use --zone NAME"
+                )
             manifests = load_manifests(sources) if sources else _read_api(options, kubeconfig, context, read_objects)
             result = export_zone(manifests, options, int(time.time()))
             _write(format_zone_file(result.zone), output)

@@ -351,6 +351,7 @@ def test_malformed_input_is_rejected(text: str, message: str) -> None:
 
 
 def test_missing_file_or_source_is_reported(tmp_path: Path) -> None:
+    assert "use --zone" in run("example.com").stderr
     assert (
         run(tmp_path / "absent").stderr == f"error: {tmp_path / 'absent'}: cannot be read: No such file or directory\n"
     )
