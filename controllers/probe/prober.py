@@ -215,8 +215,8 @@ class ProbeScheduler:
         """Number of running rounds in the fast pool, by namespace."""
         self._parked: dict[str, dict[ObjectKey, None]] = {}
         """Zones waiting for a fast worker, by namespace, in arrival order."""
-        self._fast: Controller[ObjectKey] = Controller(f"{name}-probe", self._run_fast, workers=WORKERS)
-        self._slow: Controller[ObjectKey] = Controller(f"{name}-probe-slow", self._run_slow, workers=WORKERS)
+        self._fast = Controller(f"{name}-probe", self._run_fast, workers=WORKERS, stop_grace_s=0)
+        self._slow = Controller(f"{name}-probe-slow", self._run_slow, workers=WORKERS, stop_grace_s=0)
 
     @property
     def controllers(self) -> tuple[Controller[ObjectKey], ...]:

@@ -98,7 +98,8 @@ class Controller(Generic[K]):
             await asyncio.wait(running, timeout=self._stop_grace_s)
         self._stopping = True
         if unfinished := set(running):
-            self._log.warning("shutdown grace period expired; cancelling reconciles", count=len(unfinished))
+            if self._stop_grace_s:  # Pollers have none, and expect to be cancelled.
+                self._log.warning("shutdown grace period expired; cancelling reconciles", count=len(unfinished))
             for task in unfinished:
                 task.cancel()
             await asyncio.wait(unfinished)

@@ -316,17 +316,19 @@ async def test_shutdown_finishes_running_reconciles_and_starts_none() -> None:
     assert [key for key, _ in work.started] == ["a"]
 
 
-async def test_shutdown_cancels_reconciles_after_grace_period() -> None:
+@pytest.mark.parametrize("grace_s", [3, 0])
+async def test_shutdown_cancels_reconciles_after_grace_period(grace_s: int) -> None:
     work = FakeReconciler(duration_s=1000)
-    controller: Controller[str] = Controller("tested", work, stop_grace_s=3)
+    controller: Controller[str] = Controller("tested", work, stop_grace_s=grace_s)
     task = asyncio.create_task(controller.run())
     controller.enqueue("a")
     await eventually(lambda: work.started)
     before = asyncio.get_running_loop().time()
     task.cancel()
-    with pytest.raises(asyncio.CancelledError):
+    with capture_logs() as logs, pytest.raises(asyncio.CancelledError):
         await task
-    assert 3 <= asyncio.get_running_loop().time() - before < 3.1
+    assert grace_s <= asyncio.get_running_loop().time() - before < grace_s + 0.1
+    assert bool(logs) == bool(grace_s)
     assert (work.finished, work.running.total()) == ([], 0)
 
 

@@ -112,7 +112,7 @@ class AliasResolver:
         self._clock = clock
         self._intervals = intervals
         self._zones: dict[ObjectKey, _ZoneAliases] = {}
-        self.controller = Controller("hosted-alias", self._refresh_zone, workers=WORKERS, stop_grace_s=0.1)
+        self.controller = Controller("hosted-alias", self._refresh_zone, workers=WORKERS, stop_grace_s=0)
 
     def forget(self, key: ObjectKey) -> None:
         self._zones.pop(key, None)

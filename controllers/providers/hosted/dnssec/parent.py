@@ -75,7 +75,7 @@ class ParentMonitor:
         self._context = context
         self.checked: Channel[ObjectKey] = Channel()
         self._checks: dict[ObjectKey, ParentCheck] = {}
-        self.controller = Controller("hosted-parent-ds", self._check, workers=WORKERS, stop_grace_s=0.1)
+        self.controller = Controller("hosted-parent-ds", self._check, workers=WORKERS, stop_grace_s=0)
 
     def request(self, key: ObjectKey, request: ParentRequest) -> ParentCheck:
         """Return the result for this request. A result for an earlier one is not evidence."""
