@@ -22,6 +22,7 @@ from cli.backup import (
     SOURCES,
     Object,
     Objects,
+    dnssec_status,
     load_backup,
     read_objects,
 )
@@ -229,6 +230,13 @@ async def _write_all(client: Client, backup: Objects, live: Objects) -> None:
         typer.echo(f"RecordSet {key} pruned")
     for key in sorted(backup[UPDATE_KEYS].keys() - live[UPDATE_KEYS].keys()):
         typer.echo(f"warning: UpdateKey {key} is valid again; delete it if it was revoked", err=True)
+    for key, zone in sorted(backup[ZONES].items()):
+        if dnssec_status(zone) and key not in live[ZONES]:
+            typer.echo(
+                f"warning: Zone {key} can fail DNSSEC validation if its keys changed after the backup; "
+                "run `dns-api doctor` to check its DS records",
+                err=True,
+            )
     for ref in (ZONES, ENDPOINT_RECORD_SETS):
         for key in sorted(live[ref].keys() - backup[ref].keys()):
             typer.echo(f"warning: {ref.kind} {key} is not in the backup and was kept", err=True)

@@ -55,8 +55,9 @@ EndpointRecordSetConversionUnsupported:
   meaning: The Zone's Provider version has no endpoint conversion API.
   action: Set `providers.NAME.endpoint.conversionAPI.enabled` to true in the chart.
 ExternalResourceMismatch:
-  meaning: The zone or records to adopt exist at the provider but do not match the spec.
+  meaning: The zone or records to adopt exist at the provider but do not match the spec, or a signed zone's DS records match none of its keys.
   action: Correct the fields named in the message, either in the spec or at the provider. Nothing was overwritten.
+    For DNSSEC, see [Restore an older backup](guides/dnssec.md#restore-an-older-backup).
 ExternalResourceNotFound:
   meaning: The zone or records to adopt do not exist at the provider, or a hosted zone's DNSSEC keys are unavailable.
   action: Check the ID in `spec.adoption` and the identity's account. For DNSSEC, see [Recover from a lost key](guides/dnssec.md#recover-from-a-lost-key).

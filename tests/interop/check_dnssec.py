@@ -35,6 +35,7 @@ from tests.product.claim import PROVIDER, ZONE, claim, manifest, zone, zone_clas
 from tests.product.dnssec.signed import transfer, until_phase, until_status
 from tests.product.harness import Harness, Object
 from tests.product.product import ROOT, Product
+from tests.product.test_guard import until_blocked
 from tests.product.test_restore import run_cli
 from tests.server.client import DnsClient
 from tools.polling import poll_until
@@ -349,6 +350,50 @@ class TestInNamespace:
         await network.harness.delete(ZONE_CLASSES, "class")
         await asyncio.sleep(25)
         network.verify_transfer(SECONDARY)
+
+    async def test_refresh_while_the_change_guard_blocks(self, network: Network) -> None:
+        harness = network.harness
+        await network.configure(signatureValidity=20)
+        await network.create_zones()
+        await network.until_secure([])
+        guard = {"spec": {"changeGuard": {"maxPercent": 1, "minRecords": 1}}}
+        await harness.client.patch_merge(ZONE_CLASSES, guard, namespace=harness.namespace, name="class")
+        await harness.until_condition(ZONE_CLASSES, "class", "Accepted", "True", "Accepted")
+        for name in ("www-a", "edit-a"):
+            await harness.delete(RECORD_SETS, name)
+        await until_blocked(harness, "would be deleted")
+        network.restart()
+        await asyncio.sleep(25)
+        assert harness.answer("edit", "A")
+        network.verify_transfer(SECONDARY)
+
+    async def test_backup_from_before_a_rollover_in_an_empty_installation(self, network: Network) -> None:
+        product, old, new = network.product, network.folder / "old", network.folder / "new"
+
+        async def publish_ds(previous: object) -> object:
+            ds = (await until_status(network.harness, lambda now: now.get("ds") and now["ds"] != previous))["ds"]
+            set_ds(*ds)
+            await until_phase(network.harness, "Secure")
+            return ds
+
+        await network.configure()
+        await network.harness.apply(zone(DOMAIN))
+        ds = await publish_ds(None)
+        await network.cli("backup", old)
+        await network.cli("dnssec", "rollover", DOMAIN, "--key", "ksk")
+        ds = await publish_ds(ds)
+        await network.cli("backup", new)
+        product.stop()
+        shutil.rmtree(product.data_dir)
+        product.start()
+        assert "can fail DNSSEC validation" in (await run_cli(product, "restore", old)).stderr
+        async with connect(product.kubeconfig) as client:
+            harness = replace(network.harness, client=client)
+            await harness.until_condition(ZONES, ZONE, "Programmed", "False", "ExternalResourceMismatch")
+            assert "Restore a backup" in (await run_cli(product, "doctor")).stdout
+            await network.cli("restore", new)
+            assert (await until_phase(harness, "Secure"))["ds"] == ds
+        network.verify_transfer()
 
     async def test_older_backup_and_lost_keys(self, network: Network) -> None:
         harness, old, new = network.harness, network.folder / "old", network.folder / "new"

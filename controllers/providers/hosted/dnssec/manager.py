@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from dns.dnssecalgs.base import GenericPrivateKey
 
-from controllers.api.condition import PROGRAMMED, Reason, condition_false
+from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
 from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.keys import (
@@ -50,6 +50,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotHistory,
 )
 from controllers.providers.hosted.zoneunit.status import compute_rollout
+from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.context import ControllerContext
 from controllers.runtime.metrics import DNSSEC_ERROR, SIGNATURE_EXPIRY
@@ -83,6 +84,7 @@ class ZoneKeys:
     signing: Signing = field(default_factory=Signing)
     check: ParentCheck | None = None
     problem: str = ""
+    ds_mismatch: bool = False
     reserved: NameCache = field(default_factory=lambda: NameCache(_reserved_name))
 
     def load(self, secret: KeySecret | None, ring: KeyRing) -> None:
@@ -101,6 +103,18 @@ class ZoneKeys:
     def missing(self) -> list[str]:
         needed = self.ring.select(Role.KSK) + self.ring.select(Role.ZSK, KeyState.PUBLISHED, KeyState.ACTIVE)
         return [key.id for key in needed if key.entry not in self.private]
+
+    @property
+    def failure(self) -> ConditionResult | None:
+        """The Zone's Programmed condition if the zone cannot be signed or validated."""
+        if self.signing.error or not self.ds_mismatch:
+            return self.signing.error
+        offered = " and ".join(f"`{ds_record(self.domain, key)}`" for key in self.ring.offered)
+        return condition_false(
+            Reason.EXTERNAL_RESOURCE_MISMATCH,
+            f"The parent's DS records for {self.domain} match no key, so validation fails. Restore a backup that has "
+            f"their keys, run `dns-api dnssec import`, or {f'replace them with {offered}' if offered else 'remove them'}.",
+        )
 
     def requested(self, annotation: str) -> list[str]:
         return self.secret.meta.annotations.get(annotation, "").split() if self.secret else []
@@ -139,9 +153,16 @@ class KeyManager:
         """Drop a zone's cached state. Its Secret stays, because the parent may still have the DS record."""
         self.parents.forget(key)
         if self._zones.pop(key, None):
-            for gauge in (DNSSEC_ERROR, SIGNATURE_EXPIRY):
-                with suppress(KeyError):
-                    gauge.remove(str(key))
+            with suppress(KeyError):
+                DNSSEC_ERROR.remove(str(key))
+
+    def export_expiry(self, view: HostedView) -> None:
+        """Export the expiry of the published signatures, even if the zone cannot be reconciled."""
+        if view.manifest and (expiration_s := view.manifest.time_s(EXPIRATION_ANNOTATION)):
+            SIGNATURE_EXPIRY.labels(str(view.key)).set_function(lambda: expiration_s - self._now_s())
+        else:
+            with suppress(KeyError):
+                SIGNATURE_EXPIRY.remove(str(view.key))
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
@@ -152,6 +173,7 @@ class KeyManager:
                 await self.secrets.attempted.wait()
             yield
         finally:
+            SIGNATURE_EXPIRY.clear()
             for key in list(self._zones):
                 self.forget(key)
             if task:
@@ -196,11 +218,9 @@ class KeyManager:
         return zone
 
     def report(self, main: ZoneUnit, zone: ZoneKeys, manifest: ManifestObject | None) -> dict[str, Any]:
-        """Update the metrics and return the DNSSEC part of `status.provider.data`."""
-        problem = zone.signing.error.message if zone.signing.error else zone.problem
-        text = manifest.meta.annotations.get(EXPIRATION_ANNOTATION, "") if manifest else ""
-        if expiration_s := int(text) if text.isdecimal() else 0:
-            SIGNATURE_EXPIRY.labels(str(main.key)).set_function(lambda: expiration_s - self._now_s())
+        """Update the error metric and return the DNSSEC part of `status.provider.data`."""
+        problem = zone.failure.message if zone.failure else zone.problem
+        expiration_s = manifest.time_s(EXPIRATION_ANNOTATION) if manifest else 0
         DNSSEC_ERROR.labels(str(main.key)).set(bool(problem))
         if not zone.ring.keys and not problem:
             return {}
@@ -280,6 +300,8 @@ class KeyManager:
             rollout = compute_rollout(view.live, view.manifest, history, decision.min_ready_servers)
             served = rollout.record_condition(revision) is PROGRAMMED
             zone_ttl = ring.zone_ttl.observe(signer.max_ttl_s, now_s)
+            if view.manifest:
+                zone_ttl = replace(zone_ttl, until_s=max(zone_ttl.until_s, view.manifest.time_s(UNSIGNED_UNTIL)))
             ring = replace(ring, zone_ttl=zone_ttl, dnskey_ttl=ring.dnskey_ttl.observe(signer.dnskey_ttl_s, now_s))
         if not served and not zone.missing:
             return ring
@@ -297,10 +319,14 @@ class KeyManager:
         )
         zone.check = self.parents.request(view.key, request)
         parent, delay_s = zone.check.found, policy.propagation_delay
-        if parent and any(parent.answers) and not any(parent.matches(*ring.select(Role.KSK))):
+        if parent:
+            zone.ds_mismatch = any(parent.answers) and not any(parent.matches(*ring.select(Role.KSK)))
+        if parent and zone.ds_mismatch:
             if (standby := zone.stored(STANDBY_ENTRY)) and all(parent.matches(*standby.select(Role.KSK))):
                 return replace(ring, keys=tuple(replace(key, due_s=None) for key in standby.keys))
-            zone.problem = "The parent's DS records match no key, so validation fails. Replace them, or restore or import their keys."
+            if offered := ring.offered:  # A rollover would change the DS record to publish, and reject standby keys.
+                keys = (replace(key, state=KeyState.READY) if key in offered else key for key in ring.keys)
+                return replace(ring, keys=tuple(replace(key, due_s=None) for key in keys))
         if delay_s is None:
             delay_s = PROPAGATION_DELAY_S + (header.soa.refresh if header.transfer.allow else 0)
         advanced = advance(ring, parent, now_s, delay_s)

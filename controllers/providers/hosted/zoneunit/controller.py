@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
@@ -16,8 +17,14 @@ from controllers.providers.hosted.alias.controller import AliasResolver
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
-from controllers.providers.hosted.zoneunit.publisher import HostedZoneWriter, PublishResult, Signing, SnapshotPublisher
-from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSets, SnapshotHistory, ZoneCache
+from controllers.providers.hosted.zoneunit.publisher import (
+    EXPIRATION_ANNOTATION,
+    HostedZoneWriter,
+    PublishResult,
+    Signing,
+    SnapshotPublisher,
+)
+from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION, DesiredRecordSets, SnapshotHistory, ZoneCache
 from controllers.providers.hosted.zoneunit.status import build_item_results, build_zone_result, compute_rollout
 from controllers.providers.hosted.zoneunit.view import (
     HostedInformers,
@@ -87,6 +94,7 @@ class ZoneUnitReconciler:
         """Publish the zone's snapshot and update its status from the name servers' reports."""
         view = gather(self._context, self._informers, self._mutations, key)
         decision = decide_publication(view, self._context.binding)
+        self._dnssec.export_expiry(view)
         match decision.action:
             case PublishAction.IGNORE:
                 self._caches.pop(key, None)
@@ -96,12 +104,28 @@ class ZoneUnitReconciler:
                 self._reporter.forget_zone(key)
                 return None
             case PublishAction.WAIT:
-                return Requeue(self._intervals.resync_s)
+                return Requeue(min(await self._renew_signatures(view, decision), self._intervals.resync_s))
             case PublishAction.FINALIZE:
                 return await self._finalize(view)
         main = view.main
         assert main is not None, "an active ZoneUnit must have part 0"
         return await self._sync(view, main, decision)
+
+    async def _renew_signatures(self, view: HostedView, decision: PublishDecision) -> float:
+        """Keep the published records signed while the ZoneUnit is incomplete. Return the delay until the next check."""
+        main, manifest = view.main, view.manifest
+        signed = manifest is not None and manifest.spec.soa_signatures
+        if not (main and manifest and signed and (keys := await self._dnssec.prepare(view, main, decision, None))):
+            return inf
+        left_s = manifest.time_s(EXPIRATION_ANNOTATION) - self._context.wall_clock().timestamp()
+        if (due_s := left_s - keys.ring.policy.signature_validity // 2) > 0:
+            return due_s
+        state = self._caches.setdefault(view.key, ZoneCache())
+        publication = await self._publisher.publish(view, main, decision, state, (), keys.signing)
+        await self._publisher.delete_unused_pages(
+            view, publication.manifest, state, NO_REVISION, self._context.now(), self._intervals.page_retention_s
+        )
+        return publication.wait_s or self._intervals.rejection_retry_s
 
     async def _sync(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Requeue:
         state = self._caches.setdefault(view.key, ZoneCache())
@@ -130,7 +154,7 @@ class ZoneUnitReconciler:
             zone = replace(zone, withdrawals=withdrawals)
             if keys:
                 data = {**(zone.data or {}), **self._dnssec.report(main, keys, publication.manifest)}
-                zone = replace(zone, data=data, programmed=signing.error or zone.programmed)
+                zone = replace(zone, data=data, programmed=keys.failure or zone.programmed)
             await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
         page_due_s = await self._publisher.delete_unused_pages(
             view, publication.manifest, state, rollout.served_revision, now, self._intervals.page_retention_s

@@ -335,13 +335,16 @@ class SnapshotPublisher:
     ) -> PublishResult:
         """Publish the zone as far as `decision` allows. Raises KubeError for retryable failures."""
         history = await self._sync_history(view, decision, state, items, signing)
-        frozen = decision.action is PublishAction.FREEZE
+        frozen = decision.action is not PublishAction.SERVE
         hosts = in_zone_name_servers(decision.header) if decision.header is not None else frozenset()
         if state.has_cname_replacement(items):
             items = reject_dangling_replacements(items, history.entries or {}, Fqdn(main.spec.zone.domain_name), hosts)
         if history.entries is None and needs_base(items, frozen, hosts):
             return PublishResult(view.manifest, None, UNKNOWN_BASE)
-        content = state.get_content(items, history.entries or {}, frozen, hosts)
+        if decision.action is PublishAction.WAIT:
+            content = SnapshotContent(history.entries or {}, ())
+        else:
+            content = state.get_content(items, history.entries or {}, frozen, hosts)
         if decision.header is None:
             return PublishResult(view.manifest, content, decision.programmed)
         if signing.error and (view.manifest is None or view.manifest.spec.soa_signatures):
@@ -525,7 +528,7 @@ class SnapshotPublisher:
             serial = self._serials.next(domain, minimum - 1)
         offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
         annotations = build_annotations(
-            existing, history.entries, layout, self._wall_clock(), restored=discarded is not None
+            existing, history.entries, layout, self._wall_clock(), restored=discarded is not None, signed=bool(signer)
         )
         annotations = {
             key: text for key, text in annotations.items() if key not in (STATE_ANNOTATION, EXPIRATION_ANNOTATION)

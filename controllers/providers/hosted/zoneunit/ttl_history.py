@@ -24,6 +24,9 @@ from zonemodel.records import encode_bodies
 from zonemodel.records.rdata import load_rdata
 
 TTL_HISTORY: Final = f"{GROUP}/ttl-history"
+UNSIGNED_UNTIL: Final = f"{GROUP}/unsigned-cached-until"
+"""The Unix time until which resolvers may cache unsigned answers that are no longer served."""
+MAX_CACHE_TTL_S: Final = 7 * 86400  # RFC 8767 section 4
 
 
 def read_ttl_history(manifest: ManifestObject | None, now: datetime) -> TtlHistory:
@@ -46,13 +49,21 @@ def build_annotations(
     now: datetime,
     *,
     restored: bool,
+    signed: bool,
 ) -> dict[str, str]:
     """Return the manifest's annotations once `layout` replaces `published`, which is None if unknown."""
     history = read_ttl_history(manifest, now)
     if published is None or restored:  # Addresses may have been served without being recorded.
         history = TtlHistory(since_s=int(now.timestamp()), expiries=history.expiries)
     history = history.retire(_replaced(manifest.spec if manifest else None, published or {}, layout), now)
-    return {**(manifest.meta.annotations if manifest else {}), TTL_HISTORY: history.model_dump_json(by_alias=True)}
+    annotations = dict(manifest.meta.annotations) if manifest else {}
+    if manifest and manifest.spec.soa and not manifest.spec.soa_signatures:
+        old = published or {}
+        ttls_s = (old[key].record.ttl for key in (old if signed else changed_keys(old, layout.entries)) if key in old)
+        # The SOA's TTL also bounds negative answers and the name servers' records.
+        until_s = int(now.timestamp()) + min(max((manifest.spec.soa.ttl, *ttls_s)), MAX_CACHE_TTL_S)
+        annotations[UNSIGNED_UNTIL] = str(max(until_s, manifest.time_s(UNSIGNED_UNTIL)))
+    return annotations | {TTL_HISTORY: history.model_dump_json(by_alias=True)}
 
 
 def _replaced(

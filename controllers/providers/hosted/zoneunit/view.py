@@ -64,6 +64,11 @@ class ManifestObject:
     def zone_key(self) -> ObjectKey:
         return self.meta.key
 
+    def time_s(self, annotation: str) -> int:
+        """Return the Unix time in an annotation, or 0 if it is missing or invalid."""
+        text = self.meta.annotations.get(annotation, "")
+        return int(text) if text.isdecimal() else 0
+
 
 @dataclass(frozen=True, slots=True)
 class PageObject:
@@ -189,7 +194,7 @@ def _get_manifest(
 
 class PublishAction(Enum):
     IGNORE = auto()  # managed by another controller
-    WAIT = auto()  # ZoneUnit parts or ZoneClass parameters are not available yet
+    WAIT = auto()  # ZoneUnit parts or ZoneClass parameters are not available yet; only renew signatures
     FINALIZE = auto()  # being deleted
     CONFLICT = auto()  # another Zone owns the domain; publish nothing
     FREEZE = auto()  # keep the last snapshot and apply only deletions
@@ -224,7 +229,7 @@ def decide_publication(view: HostedView, binding: ProviderBinding) -> PublishDec
         case ZoneUnitPhase.IGNORE:
             return PublishDecision(PublishAction.IGNORE)
         case ZoneUnitPhase.WAIT:
-            return PublishDecision(PublishAction.WAIT)
+            return PublishDecision(PublishAction.WAIT, header=_published_header(view))
         case ZoneUnitPhase.FINALIZE:
             return PublishDecision(PublishAction.FINALIZE)
     main = view.main

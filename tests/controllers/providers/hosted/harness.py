@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import AsyncExitStack
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -81,6 +82,7 @@ class Harness:
         self._stack = AsyncExitStack()
         self.config = HostedConfig(namespace=SYSTEM, intervals=INTERVALS)
         self.servers: dict[str, FakeNameServer] = {}
+        self.clock_offset = timedelta()
         self._changed = asyncio.Event()
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
@@ -273,7 +275,9 @@ class Harness:
 
     async def _run_manager(self, own: HostedInformers, informers: Iterable[Informer[Any]]) -> None:
         recorder = EventRecorder(self.client, "hosted")
-        context = ProviderContext(self.client, self.informers, recorder)
+        context = ProviderContext(
+            self.client, self.informers, recorder, wall_clock=lambda: datetime.now(UTC) + self.clock_offset
+        )
         async with AsyncExitStack() as stack, asyncio.TaskGroup() as tasks:
             tasks.create_task(recorder.run())
             for informer in informers:
