@@ -9,7 +9,7 @@ from collections.abc import Sequence, Sized
 from contextlib import aclosing
 from math import inf
 from random import random
-from time import perf_counter
+from time import monotonic, perf_counter
 from typing import Any, Final
 
 import structlog
@@ -20,7 +20,7 @@ from server.listening.context import ListenerContext
 from server.listening.proxy import ProxyError, decode_proxy_header
 from server.listening.sockets import IP_PKTINFO, is_wildcard
 from server.observe.query_log import Endpoint, Exchange
-from server.protocol.wire import ForwardedReply, Transport, read_rcode
+from server.protocol.wire import UPDATE, ForwardedReply, Transport, read_rcode
 
 BATCH_SIZE: Final = 64
 """Maximum number of datagrams per wake-up, so that a flood cannot starve the event loop."""
@@ -31,6 +31,11 @@ TIME_SLICE_S: Final = 0.002
 MAX_DRAIN_DATAGRAMS: Final = 50_000
 """Maximum number of datagrams answered at shutdown. This is more than the receive buffer can contain."""
 
+MAX_UPDATES_PER_S: Final = 1000
+"""Updates that are parsed for each source address and port. A longer one counts once per 512 bytes."""
+
+_LARGE_UPDATE_BYTES: Final = 1232
+"""Larger updates can take milliseconds to parse, so all sources share one limit for them."""
 _MAX_DATAGRAM_BYTES: Final = 65535
 _SAMPLE_STRIDE: Final = 16
 """One query in this many is timed, unless the rate limiter needs more samples."""
@@ -56,6 +61,9 @@ class UdpListener:
         self._sample_gap = 1
         self._until_sample = self._sample_gap
         self._forwarded: set[asyncio.Task[None]] = set()
+        self._update_counts: dict[Endpoint | None, int] = {}
+        self._update_second = 0
+        self._parsed_update = False
 
     def start(self) -> None:
         asyncio.get_running_loop().add_reader(self._socket.fileno(), self._process_batch, BATCH_SIZE, TIME_SLICE_S)
@@ -132,6 +140,9 @@ class UdpListener:
                     self._record_error("UDP send failed.", error)
 
     def _reply(self, packet: bytes, peer: Endpoint) -> bytes | ForwardedReply | None:
+        if len(packet) > 2 and packet[2] >> 3 == UPDATE and not self._admit_update(packet, peer):
+            self._context.counters.udp_shed += 1
+            return None
         client = peer[0]
         self._until_sample -= 1
         try:
@@ -148,6 +159,16 @@ class UdpListener:
             return None
         self._by_rcode[read_rcode(reply)] += 1
         return reply
+
+    def _admit_update(self, packet: bytes, peer: Endpoint) -> bool:
+        if (second := int(monotonic())) != self._update_second:
+            self._update_second, self._update_counts = second, {}
+        source = peer if len(packet) <= _LARGE_UPDATE_BYTES else None
+        if (count := self._update_counts.get(source, 0)) >= MAX_UPDATES_PER_S:
+            return False
+        self._update_counts[source] = count + 1 + len(packet) // 512
+        self._parsed_update = True
+        return True
 
     def _reply_with_hooks(self, packet: bytes, peer: Endpoint) -> bytes | ForwardedReply | None:
         """Wrap `_reply` with PROXY header parsing and query observers."""

@@ -196,6 +196,9 @@ class NativeUdpListener(WildcardUdpListener):
                 else:
                     exchange = Exchange(Transport.UDP, peer[:2], self._address, packet, reply or None, time_ns)
                     self._context.observers[observer].record(exchange)
+            if self._parsed_update and timeout_s < inf:  # Yield early, because forged sources evade the update limit.
+                self._parsed_update = False
+                return
 
     def _handle_miss(
         self, packet: bytes, peer: tuple[str, int, int, int], pktinfo: tuple[int, int, bytes] | None

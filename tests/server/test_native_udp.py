@@ -132,6 +132,26 @@ def test_slow_path_batch_stops_at_time_limit() -> None:
         assert total >= BATCH_SIZE
 
 
+@pytest.mark.parametrize("padding", [0, 2000])
+def test_update_flood_yields_to_the_event_loop_and_is_shed(monkeypatch: pytest.MonkeyPatch, padding: int) -> None:
+    monkeypatch.setattr("server.listening.udp.MAX_UPDATES_PER_S", 8)
+    monkeypatch.setattr("server.listening.udp.monotonic", lambda: 1)
+    update = dns.message.make_query("ent.test.", "SOA", flags=0x2800).to_wire()
+    with run_in_thread(config()) as server, socket.socket(type=socket.SOCK_DGRAM) as flooder:
+        counters = server.server.counters
+
+        def process_one_batch() -> int:
+            for _ in range(20):
+                flooder.sendto(update + bytes(padding), (server.target.host, server.target.port))
+            assert exchange(server, HIT).answer
+            next(listeners(server))._process_batch(BATCH_SIZE, 60)
+            return counters.udp[dns.rcode.NOTIMP] + counters.udp_shed
+
+        assert server.read(process_one_batch) == 4
+        assert exchange(server, update).rcode() == dns.rcode.NOTIMP
+        assert counters.udp_shed == (18 if padding else 12)
+
+
 def test_flood_of_one_slow_path_kind_does_not_displace_another() -> None:
     notify = dns.message.make_query("ent.test.", "SOA", flags=0x2000).to_wire()
     with (
