@@ -19,7 +19,7 @@ spec:
 apiVersion: dns.appthrust.io/v1alpha1
 kind: RecordSet
 metadata:
-  name: acme-challenge-cname.example.com
+  name: acme-challenge-legacy-cname.example.com
 spec:
   zoneRef:
     name: example.com
@@ -27,7 +27,7 @@ spec:
     name: hosted.dns.appthrust.io
     version: v1alpha1
   type: CNAME
-  name: _acme-challenge
+  name: _acme-challenge.legacy
   ttl: 60
   cname:
     target: example-com.acme.example.net
