@@ -126,8 +126,10 @@ async def test_ds_waits_for_unsigned_answers(env: Harness, soa_ttl_s: int, befor
 
 async def test_keys_from_before_a_scheduled_rollover_are_reported(env: Harness, parent: AsyncMock) -> None:
     async def set_parent(ds: str, days: int) -> None:
+        await env.stop("manager")
         parent.return_value = ParentDS("example.test", frozenset({frozenset({ds})}), 1, 0)
-        await restart(env, days)
+        env.clock_offset += timedelta(days=days)
+        await env.start_manager()
 
     await sign(env)
     await restart(env, days=1)
@@ -143,4 +145,4 @@ async def test_keys_from_before_a_scheduled_rollover_are_reported(env: Harness, 
         assert ds in status["nextAction"]
         assert [key["state"] for key in status["keys"] if key["role"] == "KSK"] == ["Ready", "Published"]
     await set_parent(ds, days=0)
-    await env.wait_until(lambda: env.has_reason(env.zone_condition("z"), "True", "Programmed"))
+    await until_status(env, lambda status: status["phase"] == "RollingOver")
