@@ -166,7 +166,7 @@ class ServerCollector(Collector):
         for name, text, value in (
             ("dropped", "Packets dropped without a response.", counters.dropped),
             ("udp_errors", "Failed UDP socket operations.", counters.udp_errors),
-            ("udp_shed", "UDP queries dropped because the slow-path queue was full.", counters.udp_shed),
+            ("udp_shed", "UDP queries dropped because the slow path was overloaded.", counters.udp_shed),
             ("proxy_errors", "Packets and connections with an invalid PROXY header.", counters.proxy_errors),
             ("tcp_opened", "TCP connections accepted.", counters.tcp_opened),
             ("tcp_refused", "TCP connections rejected by a connection limit.", counters.tcp_refused),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
+from collections import Counter
 from collections.abc import Sequence, Sized
 from contextlib import aclosing
 from math import inf
@@ -32,7 +33,7 @@ MAX_DRAIN_DATAGRAMS: Final = 50_000
 """Maximum number of datagrams answered at shutdown. This is more than the receive buffer can contain."""
 
 MAX_UPDATES_PER_S: Final = 1000
-"""Updates that are parsed for each source address and port. A longer one counts once per 512 bytes."""
+"""Updates parsed per source address and port during a backlog. A long one counts once per 512 bytes."""
 
 _LARGE_UPDATE_BYTES: Final = 1232
 """Larger updates can take milliseconds to parse, so all sources share one limit for them."""
@@ -61,7 +62,9 @@ class UdpListener:
         self._sample_gap = 1
         self._until_sample = self._sample_gap
         self._forwarded: set[asyncio.Task[None]] = set()
-        self._update_counts: dict[Endpoint | None, int] = {}
+        self._update_counts: Counter[Endpoint] = Counter()  # Cleared whenever the backlog is empty.
+        self._large_update_count = 0
+        self._flooders: set[Endpoint] = set()
         self._update_second = 0
         self._parsed_update = False
 
@@ -126,6 +129,7 @@ class UdpListener:
             try:
                 packet, peer = receive(_MAX_DATAGRAM_BYTES)
             except BlockingIOError:
+                self._update_counts.clear()
                 return
             except OSError as error:  # ICMP errors caused by earlier responses surface here.
                 self._record_error("UDP receive failed.", error)
@@ -162,11 +166,15 @@ class UdpListener:
 
     def _admit_update(self, packet: bytes, peer: Endpoint) -> bool:
         if (second := int(monotonic())) != self._update_second:
-            self._update_second, self._update_counts = second, {}
-        source = peer if len(packet) <= _LARGE_UPDATE_BYTES else None
-        if (count := self._update_counts.get(source, 0)) >= MAX_UPDATES_PER_S:
+            self._update_second, self._large_update_count, self._flooders = second, 0, set()
+            self._update_counts.clear()
+        cost, is_large = 1 + len(packet) // 512, len(packet) > _LARGE_UPDATE_BYTES
+        if peer in self._flooders or (is_large and self._large_update_count >= MAX_UPDATES_PER_S):
             return False
-        self._update_counts[source] = count + 1 + len(packet) // 512
+        self._large_update_count += cost * is_large
+        self._update_counts[peer] += cost
+        if self._update_counts[peer] >= MAX_UPDATES_PER_S:
+            self._flooders.add(peer)
         self._parsed_update = True
         return True
 
@@ -225,6 +233,7 @@ class WildcardUdpListener(UdpListener):
             try:
                 packet, ancillary, _, peer = receive(_MAX_DATAGRAM_BYTES, _ANCILLARY_BYTES)
             except BlockingIOError:
+                self._update_counts.clear()
                 return
             except OSError as error:
                 self._record_error("UDP receive failed.", error)

@@ -196,6 +196,8 @@ class NativeUdpListener(WildcardUdpListener):
                 else:
                     exchange = Exchange(Transport.UDP, peer[:2], self._address, packet, reply or None, time_ns)
                     self._context.observers[observer].record(exchange)
+            if len(events) < _EVENT_BATCH_SIZE:
+                self._update_counts.clear()
             if self._parsed_update and timeout_s < inf:  # Yield early, because forged sources evade the update limit.
                 self._parsed_update = False
                 return

@@ -148,7 +148,11 @@ def test_update_flood_yields_to_the_event_loop_and_is_shed(monkeypatch: pytest.M
             return counters.udp[dns.rcode.NOTIMP] + counters.udp_shed
 
         assert server.read(process_one_batch) == 4
-        assert exchange(server, update).rcode() == dns.rcode.NOTIMP
+        with socket.socket(type=socket.SOCK_DGRAM) as client:
+            client.settimeout(20)
+            for _ in range(20):  # A client that awaits each response causes no backlog.
+                client.sendto(update, (server.target.host, server.target.port))
+                assert client.recv(512)
         assert counters.udp_shed == (18 if padding else 12)
 
 
