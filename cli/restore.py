@@ -54,6 +54,7 @@ PAUSED: Final = {"holderIdentity": "dns-api-restore", "leaseDurationSeconds": 2*
 RESUMED: Final = {"holderIdentity": "", "leaseDurationSeconds": 1}
 STEP_DOWN_S: Final = 5.0
 """The leader reads its Lease at least twice in this time."""
+PROGRESS_STEP: Final = 250
 RETRY_DELAYS_S: Final = (0.1, 0.5, 2.0, 5.0)
 REPLACED: Final = (
     ROUTE53_IDENTITIES,
@@ -215,7 +216,10 @@ async def _write_all(client: Client, backup: Objects, live: Objects) -> None:
     uids: dict[str, str] = {}
     errors = []
     for ref in RESOURCES:
-        for key, saved in sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"]):
+        oldest_first = sorted(backup[ref].items(), key=lambda item: item[1]["metadata"]["creationTimestamp"])
+        for number, (key, saved) in enumerate(oldest_first, 1):
+            if number % PROGRESS_STEP == 0:
+                typer.echo(f"restoring {ref.kind} {number:,} of {len(oldest_first):,}", err=True)
             try:
                 await _write_with_retry(client, ref, saved, uids)
             except RetryableError:
