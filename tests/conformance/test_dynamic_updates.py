@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
-from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
+from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, contextmanager
 from functools import partial
 from itertools import count
 from typing import Any
@@ -12,7 +12,7 @@ from typing import Any
 import dns.message
 import pytest
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECORD_SETS, ZONE_CLASSES
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.controller import UpdateReconciler
 from controllers.apps.update.listener import listen
@@ -120,6 +120,33 @@ def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypa
         assert scenario.run(asyncio.to_thread(updater.transfer)) == {"added 60 A 192.0.2.2", "changed 60 A 192.0.2.1"}
         scenario.wait_until_served([1, 1, 0])
         assert scenario.driver.lookup(domain, f"foreign.{domain}", "A") == rrset("A", "192.0.2.9")
+
+
+def test_update_waits_until_the_zone_class_is_reconciled(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    scenario, checked, check = Scenario(harness, "hosted"), asyncio.Event(), Transaction.check
+
+    async def notify(transaction: Transaction) -> None:
+        checked.set()
+        await check(transaction)
+
+    async def start_update() -> asyncio.Task[str]:
+        monkeypatch.setattr(Transaction, "check", notify)
+        task = asyncio.create_task(scenario.updater.send(*INITIAL))
+        await checked.wait()
+        return task
+
+    with ExitStack() as stack:
+        with harness.manager_stopped():
+            reset, ref = {"status": {"conditions": None}}, scenario.zone["spec"]["zoneClassRef"]
+            scenario.run(harness._client.patch_merge(ZONE_CLASSES, reset, subresource="status", **ref))
+            stack.enter_context(scenario.gateway())
+            monkeypatch.setattr("controllers.apps.update.controller.PENDING_WAIT_S", 0)
+            assert scenario.send(*INITIAL) == "SERVFAIL"
+            monkeypatch.setattr("controllers.apps.update.controller.PENDING_WAIT_S", 60)
+            update = scenario.run(start_update())
+        assert scenario.run(asyncio.wait_for(update, 60)) == "NOERROR"
+        assert scenario.served() == [0, 1, 1]
+    harness.restart_manager()  # Leaving the gateway's context untracked the queues of the new manager.
 
 
 def fail_writes(patch: pytest.MonkeyPatch, errors: Iterator[Exception | None]) -> None:

@@ -32,7 +32,7 @@ from controllers.apps.update.view import (
     read_content,
     read_origins,
 )
-from controllers.apps.update.writer import Transaction, read_undo_log
+from controllers.apps.update.writer import PendingError, Transaction, read_undo_log
 from controllers.runtime.controller import Controller, Requeue, Watches
 from kube.errors import BadRequest, Forbidden, Invalid, KubeError, TooLarge
 from kube.informer import Change
@@ -41,6 +41,8 @@ TIMEOUT_S: Final = 30.0
 """How long an update may wait in the queue, and then for publication."""
 PROVIDER_WAIT_S: Final = 1.5
 """How long an accepted update waits for a cloud provider to report a conflict. Some clients time out after two seconds."""
+PENDING_WAIT_S: Final = 10.0
+"""How long an update waits for a pending Zone to be accepted."""
 EXPIRY_RETRY_S: Final = 60.0
 WORKERS: Final = 64
 WORKERS_PER_NAMESPACE: Final = 16
@@ -125,11 +127,14 @@ class UpdateReconciler:
             applied = [update for update in batch if results[update] is None]
             await self._publish(view, changes, {(each.name or "", each.rdtype) for u in applied for each in u.records})
         except RejectedError as error:
-            if len(batch) == 1 or error.rcode == Rcode.SERVFAIL:
+            if isinstance(error, PendingError) and time.monotonic() - batch[0].received_at < PENDING_WAIT_S:
+                await asyncio.sleep(_BUSY_RETRY_S)
+                await self._process(scope, batch)
+            elif len(batch) == 1 or error.rcode == Rcode.SERVFAIL:
                 _fail(batch, error)
-                return
-            for half in (batch[: len(batch) // 2], batch[len(batch) // 2 :]):
-                await self._process(scope, half)
+            else:
+                for half in (batch[: len(batch) // 2], batch[len(batch) // 2 :]):
+                    await self._process(scope, half)
             return
         await self._keys.remember((update.key, update.signature) for update in applied if update.records)
         for update, result in results.items():

@@ -17,7 +17,7 @@ import dns.rrset
 from dns.rdatatype import RdataType
 from pydantic import TypeAdapter
 
-from controllers.api.condition import ConditionResult
+from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import HOSTED_ZONES
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, VALUES_ANNOTATION, UpdateKey
@@ -49,7 +49,7 @@ class UpdateContext:
     namespaces: Informer[ObjectMeta]
     evaluate_grant: Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
     has_grant: Callable[[Zone, Mapping[str, str]], bool]
-    preview: Callable[[ObjectKey, Sequence[RecordSet]], str | None]
+    preview: Callable[[ObjectKey, Sequence[RecordSet]], tuple[ConditionStatus, str] | None]
 
 
 class Scope(NamedTuple):

@@ -13,8 +13,10 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final
 
+from dns.rcode import Rcode
 from pydantic import ConfigDict, TypeAdapter
 
+from controllers.api.condition import ConditionStatus
 from controllers.api.group import API_VERSION, RECORD_SETS
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, parse_record_set
@@ -41,6 +43,10 @@ def read_undo_log(claim: RecordSet) -> Changes:
         (name, code): Content(ttl, {canonical_rdata(code, each[0]): Value(*each) for each in values}, writer)
         for name, code, ttl, writer, values in _UNDO_LOG.validate_json(claim.meta.annotations[UNDO_ANNOTATION])
     }
+
+
+class PendingError(RejectedError):
+    """The Zone is waiting for a controller, for example just after its ZoneClass was edited or restored."""
 
 
 class Transaction:
@@ -71,7 +77,8 @@ class Transaction:
             meta = replace(meta, generation=meta.generation + 1, deletion_timestamp=now if new is old else None)
             claims.append(replace(new, meta=meta))
         if claims and (problem := self._context.preview(self._scope.zone, claims)):
-            raise RejectedError(problem)
+            status, message = problem
+            raise PendingError(message, Rcode.SERVFAIL) if status is ConditionStatus.UNKNOWN else RejectedError(message)
         if len(claims) > 1:  # Unlike the other writes, a deletion cannot be undone in place.
             await self._write_all(self._deletions, dry_run=True)
 

@@ -314,8 +314,11 @@ def make_plan(
 
 def find_rejection(
     informers: CoreInformers, contracts: ContractCache, zone: ObjectKey, changed: Sequence[RecordSet]
-) -> str | None:
-    """Return why `changed` RecordSets would not all be accepted, or None. RecordSets must be indexed by ZONE_INDEX."""
+) -> tuple[ConditionStatus, str] | None:
+    """Return the Accepted status and message of a `changed` RecordSet that would not be accepted, or None.
+
+    RecordSets must be indexed by ZONE_INDEX.
+    """
     existing, names = informers.record_sets.by_index(ZONE_INDEX, zone), {claim.spec.name for claim in changed}
     inputs = gather(informers, contracts, zone, (claim.meta.namespace for claim in (*existing, *changed)))
     composed = {item.key: item.observed_generation for unit in inputs.units for item in unit.spec.record_sets}
@@ -325,9 +328,10 @@ def find_rejection(
     composition = compose(replace(inputs, record_sets=tuple(claims.values())))
     for claim in changed:
         if claim.key in composition.blocked:
-            return "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
+            message = "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
+            return ConditionStatus.FALSE, message
         if not (result := composition.record_results.get(claim.key, ACCEPTED)).accepted:
-            return f"{claim.spec.name} {claim.spec.type}: {result.message}"
+            return result.status, f"{claim.spec.name} {claim.spec.type}: {result.message}"
     return None
 
 
