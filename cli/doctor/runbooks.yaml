@@ -7,9 +7,9 @@ AccessTokenInactive:
   action: Create a token with the same permissions and store it in the Secret. The identity is rechecked immediately.
 AccessTokenInvalid:
   meaning: Cloudflare does not recognize the API token.
-  action: Check that the Secret contains the correct token, without quotes or a line break.
+  action: Check that the Secret contains the correct token, without quotes.
 AccessTokenUnavailable:
-  meaning: The Secret exists but has no usable value for the referenced key.
+  meaning: The manager lacks permission to read the Secret, or the referenced key has no usable value.
   action: Compare `spec.accessToken.secretRef.key` with the keys in `kubectl describe secret NAME`. Check that the manager
     can read Secrets, which the chart allows when `providers.cloudflare.enabled` is true.
 AccountMismatch:
@@ -29,7 +29,7 @@ CredentialUnavailable:
   action: Attach an IAM role to the `dns-api-manager` ServiceAccount with `manager.serviceAccount.annotations`, or supply
     credentials with `manager.extraEnv`.
 DNSProbeFailed:
-  meaning: One of the zone's name servers did not respond, or this RecordWithdrawal has not been probed yet.
+  meaning: The zone's name servers were not found, one of them did not answer, or this RecordWithdrawal has not been probed yet.
   action: Query the server named in the message with `dig @SERVER NAME`. Do not release the address yet. Create a RecordWithdrawalWaiver
     only after verifying the withdrawal manually.
 DeniedByPolicy:
@@ -74,7 +74,7 @@ InvalidAssumeRoleChain:
   meaning: The identity's chain of IAM roles is invalid.
   action: Correct the field named in the message.
 InvalidCredentialSource:
-  meaning: The identity specifies an unsupported credential source.
+  meaning: The identity has an unsupported credential source or a malformed `spec.accountID`.
   action: Correct the field named in the message.
 InvalidHostname:
   meaning: The hostname is not a valid DNS name, or is its own target.
@@ -93,7 +93,7 @@ InvalidProviderPayload:
   meaning: '`spec.options` or `spec.adoption` violates the Provider''s schema or validation rules.'
   action: Correct the fields listed in the message. This happens when the Provider changes after the object was admitted.
 InvalidRegion:
-  meaning: The AWS region does not exist.
+  meaning: The region is malformed or unknown to the AWS SDK.
   action: Correct `spec.region`.
 InvalidSecretRef:
   meaning: The Secret reference is incomplete.
@@ -191,10 +191,10 @@ ReconcileError:
   action: Search the manager logs for the object's namespace and name.
 Reconciling:
   meaning: The controller has not reported a result yet, or the change guard is blocking the change.
-  action: If this lasts for minutes, check that a leader is elected with `kubectl -n dns-api-system get lease dns-api-manager`.
+  action: If the message names the change guard, see the Zone's Programmed condition. Otherwise, if this lasts for minutes, check that a leader is elected with `kubectl -n dns-api-system get lease dns-api-manager`.
 RecordSetConflict:
-  meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it.
-  action: Delete one of the two RecordSets. Until then, the owner named in the message keeps the record.
+  meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it. This reason also covers records that would hide, or be hidden by, other records or a child Zone.
+  action: Delete one of the conflicting objects. Until then, the existing records are kept. See [Records that hide other records](concepts/multi-tenancy.md#records-that-hide-other-records).
 RecordSetNotOwned:
   meaning: A RecordSet with the generated name exists but does not belong to this endpoint.
   action: Delete that RecordSet if the endpoint should replace it. The controller does not modify it.
@@ -224,7 +224,7 @@ UnsupportedAnnotation:
   action: Correct or remove the annotation that the message names.
 UnsupportedProvider:
   meaning: The Provider cannot verify withdrawals.
-  action: Verify the withdrawal manually, then create a RecordWithdrawalWaiver.
+  action: Verify the withdrawal manually before you release the address. A waiver has no effect on a RecordWithdrawal that is not accepted.
 Verified:
   meaning: DNS probes confirmed that the zone's name servers no longer return the address.
   action: None.
@@ -250,5 +250,5 @@ ZoneNotFound:
   meaning: No Zone contains the hostname.
   action: Create a Zone for the domain, or correct the hostname.
 ZoneNotResolved:
-  meaning: The referenced Zone does not exist.
-  action: Create the Zone.
+  meaning: The referenced Zone does not exist or has not been accepted yet.
+  action: Create the Zone, or check its Accepted condition.

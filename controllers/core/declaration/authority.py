@@ -239,7 +239,7 @@ def admission_order(zone: Zone) -> tuple[str, int, ObjectKey]:
 
 
 def consent_inputs(unit: ZoneUnit) -> tuple[set[str], list[UnitRecordSet]]:
-    """Return the content of a ZoneUnit that the consent to existing child zones depends on."""
+    """Return the ZoneUnit fields that determine whether existing child Zones are still allowed."""
     return _name_servers(unit), [item for item in unit.spec.record_sets if item.type is RecordType.NS]
 
 

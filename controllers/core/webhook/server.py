@@ -266,7 +266,7 @@ def _count_encoded_values(body: bytes) -> int:
 
 
 def _count_decoded_values(root: object) -> int:
-    """Return the count that `_count_encoded_values` gives for the JSON encoding of `root`."""
+    """Count the values nested in decoded JSON. An empty object or array adds one, to match `_count_encoded_values`."""
     values, stack = 0, [root]
     while stack:
         item = stack.pop()

@@ -84,7 +84,10 @@ from zonemodel.name import is_at_or_below
 
 
 class OverlapTracker:
-    """Dependencies between Zones; `writing` holds those with an in-flight write that acquires names."""
+    """A tracker of Zones whose domains are equal or nested, where a change to one can affect another's acceptance.
+
+    `writing` contains the Zones with an in-flight write that creates their ZoneUnit or adds record sets to it.
+    """
 
     def __init__(self, informers: CoreInformers, expectations: Expectations) -> None:
         self._informers = informers
@@ -93,7 +96,7 @@ class OverlapTracker:
         self.writing: set[ObjectKey] = set()
 
     def has_unseen_write(self, zone: Zone, *, is_new: bool) -> bool:
-        """Return whether the authority rule may have missed a write to an overlapping zone that the cache does not show yet."""
+        """Return whether an overlapping Zone has a ZoneUnit write that could affect this Zone and is not in the informer cache yet."""
         for other in self.zones_at(*overlap_keys(zone.spec.domain_name)):
             units = self._informers.zone_units.by_index(ZONE_INDEX, other.key)
             relevant = not units or (is_new and is_at_or_below(zone.spec.domain_name, other.spec.domain_name))
@@ -117,7 +120,7 @@ class OverlapTracker:
                 yield from (zone.key for zone in self.zones_at(f".{domain}"))
 
     def keys_for_unit(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
-        """Yield the Zones whose authority depends on this ZoneUnit. Ordinary record changes skip accepted Zones."""
+        """Yield the overlapping Zones to requeue after a ZoneUnit event. Ordinary record changes skip accepted Zones."""
         old, new = change.old, change.new
         for domain in {unit.spec.zone.domain_name for unit in (old, new) if unit}:
             if old is None or new is None or old.meta.uid != new.meta.uid or consent_inputs(old) != consent_inputs(new):

@@ -145,9 +145,10 @@ class ZoneResult:
 
 @dataclass(slots=True)
 class StatusUpdate:
-    """The new statuses by part number, and the delays in effect.
+    """The next status of each ZoneUnit of a zone, keyed by `spec.part`.
 
-    `converged` holds the inputs of each part that is fully programmed and whose status did not change.
+    `delays` lists the reasons why transient conditions are not reported yet. `converged` caches the arguments of
+    `compute_statuses` for unchanged, fully programmed parts other than part 0, so that the next call can skip them.
     """
 
     converged: dict[int, tuple[object, ...]] = field(default_factory=dict)

@@ -55,7 +55,7 @@
       severity: warning
     annotations:
       summary: "{{ $labels.pod }} is rejecting TCP connections."
-      description: Identify the clients that have reached the per-client connection limit.
+      description: Identify the clients with the most connections. The per-client or total connection limit was reached.
   - alert: DnsApiTlsFailures
     expr: sum by (pod) (rate(dns_api_server_tls_errors_total[15m])) > 1
     for: 15m

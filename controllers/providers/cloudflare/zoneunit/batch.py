@@ -47,7 +47,10 @@ class BatchRequest:
 def build_batches(
     plans: Iterable[ItemPlan], limit: int, *, isolated: Iterable[ItemPlan] = ()
 ) -> Iterator[BatchRequest]:
-    """Pack plans into batches of at most `limit` records. Each `isolated` plan gets its own batch at the end."""
+    """Pack plans into batches of up to `limit` records, followed by a separate batch for each `isolated` plan.
+
+    A plan is never split, and the atomic plans for one name always share a batch, even if isolated or over the limit.
+    """
     pending: list[ItemPlan] = []
     size = 0
     for group in group_by_name(plans):
@@ -74,7 +77,7 @@ def split_batch(request: BatchRequest) -> tuple[BatchRequest, ...]:
 
 
 def _indivisible(plans: Iterable[ItemPlan]) -> tuple[BatchRequest, ...]:
-    """Return one batch for each replacement and each other plan, deletions first."""
+    """Return one batch per plan, deletions first. The atomic plans for one name share a batch."""
     groups: dict[str | ObjectKey, list[ItemPlan]] = {}
     for plan in sorted(plans, key=_sort_key):
         groups.setdefault(plan.item.name if plan.atomic else plan.item.key, []).append(plan)
@@ -86,7 +89,7 @@ def _merge_groups(groups: Iterable[Sequence[ItemPlan]]) -> BatchRequest:
 
 
 def _split_to_fit(group: Sequence[ItemPlan], limit: int) -> Iterator[list[ItemPlan]]:
-    """Yield the plans together if they fit in one batch, otherwise one by one with deletions first."""
+    """Yield the plans together if they fit in one batch, otherwise in the smallest possible groups, deletions first."""
     if sum(plan.change.size for plan in group) <= limit:
         yield list(group)
     else:

@@ -135,7 +135,7 @@ def test_probe_without_servers_fails() -> None:
     assert Scenario().observe(()).observe((), after_s=3600).withdrawn == ("Unknown", "DNSProbeFailed")
 
 
-def test_new_server_resets_verification() -> None:
+def test_new_name_server_resets_verification() -> None:
     scenario = Scenario().observe(CLEAN)
     more = (*CLEAN, ServerObservation("ns3", "NXDOMAIN", True))
     assert scenario.observe(more, after_s=60).withdrawn == ("Unknown", "Reconciling")
@@ -155,7 +155,7 @@ def test_claim_uid_or_generation_change_resets_verification(change: dict[str, An
     assert [each.reason for each in result.conditions if each.type == "Withdrawn"] == ["Reconciling"]
 
 
-def test_repeated_observation_does_not_verify_when_clock_steps_back() -> None:
+def test_one_probe_is_not_counted_twice_when_clock_steps_back() -> None:
     scenario = Scenario()
     back = scenario.now - timedelta(hours=2)
     scenario.result = build_withdrawal_status(
@@ -229,7 +229,7 @@ def test_zone_class_change_resets_verification(other: ClassBinding) -> None:
     assert scenario.result.zone_class == other
 
 
-def test_unaccepted_claim_is_not_verified() -> None:
+def test_unaccepted_withdrawal_is_not_verified() -> None:
     scenario = Scenario(ITEM.model_copy(update={"allowed": False})).observe(CLEAN).observe(CLEAN, after_s=60)
     assert (scenario.withdrawn, scenario.ready) == (("Unknown", "Reconciling"), ("False", "NotAccepted"))
 
@@ -314,7 +314,7 @@ def test_transition_time_is_kept_while_condition_is_unchanged() -> None:
     assert {each.type: each.last_transition_time for each in scenario.result.conditions} == before
 
 
-def test_waiver_does_not_release_unaccepted_claim() -> None:
+def test_waiver_does_not_release_address_of_unaccepted_withdrawal() -> None:
     item = UnitWithdrawal.model_validate(WITHDRAWAL | {"allowed": False, "waiver": WAIVER})
     scenario = Scenario(item).observe(serving(60))
     assert scenario.ready == ("False", "NotAccepted")
