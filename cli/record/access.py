@@ -10,12 +10,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from typing import Any
 
+import typer
+
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
 from controllers.api.zone_history import CONTENT_FIELDS
 from kube.client import Client
-from kube.errors import Forbidden, Invalid, NotFound
+from kube.errors import Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
 
 
@@ -62,9 +64,15 @@ class Reader:
         except Forbidden:
             if not zones:
                 raise
+        has_own = bool(zones)
         for key in sorted(used - zones.keys()):
-            with suppress(NotFound):
-                zones[key] = await self.read_zone(key)
+            try:
+                with suppress(NotFound):
+                    zones[key] = await self.read_zone(key)
+            except KubeError as error:  # The lookup needs admission, but reading the user's own Zones does not.
+                if not has_own:
+                    raise
+                typer.echo(f"warning: skipped the shared Zone {key}: {error.message}", err=True)
         return list(zones.values())
 
     async def read_zone(self, key: ObjectKey) -> Manifest:

@@ -25,7 +25,7 @@ from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_B
 from controllers.api.group import RECORD_SETS
 from kube.client import Client
 from kube.config import connect
-from kube.errors import Conflict, Forbidden
+from kube.errors import Conflict, Forbidden, KubeError, Unavailable
 from tests.cli.command import TIMEOUT_S, Cli
 from tests.cli.conftest import Up
 from tests.cli.manifest import manifest, record_set, to_yaml, zone_class
@@ -168,6 +168,28 @@ def test_zone_with_unreadable_records_is_kept(cli: Cli, served_zone: str, monkey
     assert "managed by namespace default" in cli.fails("zone", "delete", served_zone, "--with-records", "--force")
     readable = "default"
     tenant.ok("record", "delete", *record)
+
+
+@pytest.mark.parametrize("error", [Unavailable("failed calling webhook"), Forbidden("denied by a policy")])
+def test_failed_lookup_of_a_shared_zone_does_not_affect_own_zones(
+    cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch, error: KubeError
+) -> None:
+    shared, send = record_set("shared"), Client._send
+    shared["spec"]["zoneRef"]["namespace"] = "platform"
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www"), shared))
+
+    async def authorize(client: Client, method: str, path: str, *args: Any, **kwargs: Any) -> Any:
+        if f"/namespaces/{cli.namespace}/" not in path:
+            raise Forbidden("denied by RBAC", code=403)
+        return await send(client, method, path, *args, **kwargs)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Client, "_send", authorize)
+        patch.setattr(Client, "create", AsyncMock(side_effect=error))
+        result = cli.run("record", "list", served_zone)
+    cli.ok("delete", "recordset/shared")
+    assert f"www.{served_zone}" in result.stdout, result
+    assert "platform/zone" in result.stderr
 
 
 def test_preview_evaluates_only_related_records(cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch) -> None:
