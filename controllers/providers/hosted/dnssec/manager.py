@@ -317,6 +317,9 @@ class KeyManager:
             waiting=not policy.enabled or any(key.state is not KeyState.ACTIVE for key in ring.select(Role.KSK)),
             confirmed_absent=not policy.enabled and bool(zone.requested(NO_DS_ANNOTATION)),
         )
+        previous = zone.check.request if zone.check else request
+        if (previous.servers, previous.resolvers) != (request.servers, request.resolvers):
+            zone.ds_mismatch = False  # It outlasts failed checks, but says nothing about another parent.
         zone.check = self.parents.request(view.key, request)
         parent, delay_s = zone.check.found, policy.propagation_delay
         if parent:

@@ -146,3 +146,22 @@ async def test_keys_from_before_a_scheduled_rollover_are_reported(env: Harness, 
         assert [key["state"] for key in status["keys"] if key["role"] == "KSK"] == ["Ready", "Published"]
     await set_parent(ds, days=0)
     await until_status(env, lambda status: status["phase"] == "RollingOver")
+
+
+@pytest.mark.parametrize(
+    "parameters",
+    [{"dnssec": {"parentServers": ["127.0.0.1"]}}, {"resolvers": ["127.0.0.1"]}],
+    ids=["servers", "resolvers"],
+)
+async def test_mismatch_is_forgotten_when_another_parent_is_configured(
+    env: Harness, parent: AsyncMock, parameters: dict[str, Any]
+) -> None:
+    public = ParentDS("example.test", frozenset({frozenset({f"1 13 2 {'0' * 64}"})}), 1, 0)
+    parent.side_effect = lambda _domain, request, _names: (
+        "No answer." if request.servers or request.resolvers else public
+    )
+    await env.zone_class(parameters=PARAMETERS | {"dnssec": SIGNED})
+    await env.unit("z", [item("www")])
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("z"), "False", "ExternalResourceMismatch"))
+    await configure(env, **parameters)
+    await env.wait_until(lambda: env.has_reason(env.zone_condition("z"), "True", "Programmed"))
