@@ -113,7 +113,8 @@ class ZoneKeys:
         return condition_false(
             Reason.EXTERNAL_RESOURCE_MISMATCH,
             f"The parent's DS records for {self.domain} match no key, so validation fails. Restore a backup that has "
-            f"their keys, run `dns-api dnssec import`, or {f'replace them with {offered}' if offered else 'remove them'}.",
+            f"their keys, run `dns-api dnssec import`, or {f'replace them with {offered}' if offered else 'remove them'}. "
+            "Do not replace them while other name servers sign the domain.",
         )
 
     def requested(self, annotation: str) -> list[str]:
