@@ -5,12 +5,13 @@ The engine cannot pass opaque values to Python, so IP addresses and CIDRs are st
 
 from __future__ import annotations
 
+import gc
 import hashlib
 import json
 import re
 import struct
 from collections.abc import Callable, Mapping
-from functools import reduce
+from functools import partial, reduce
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 from itertools import product
 from typing import Any, Final, NamedTuple
@@ -187,12 +188,28 @@ def declare_library(*, typed: bool) -> list[Any]:
                 engine.Type.Map(engine.Type.STRING, engine.Type.DYN) if result == "map" else _engine_type(result),
                 [_engine_type(each) for each in types],
                 is_member=signature.startswith("."),
-                impl=implementation,
+                impl=partial(_call_checked, implementation),
             )
             for index, types in enumerate(choices)
         ]
         declarations.append(engine.FunctionDecl(name, overloads))
     return declarations
+
+
+def _call_checked(implementation: Callable[..., Any], *arguments: Any) -> Any:
+    """Call a function unless an argument contains a list item that the engine could not convert.
+
+    The engine leaves a null pointer in its place, and reading it crashes the process. `gc.get_referents` skips it.
+    """
+    pending = list(arguments)
+    while pending:
+        if isinstance(value := pending.pop(), dict):
+            pending += value.values()
+        elif isinstance(value, list):
+            if len(gc.get_referents(value)) != len(value):
+                raise ValueError("a list argument contains an unsupported value; unwrap optionals with orValue()")
+            pending += value
+    return implementation(*arguments)
 
 
 def _engine_type(name: str) -> Any:

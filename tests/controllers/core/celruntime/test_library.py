@@ -76,6 +76,13 @@ def test_invalid_argument_fails_the_evaluation(text: str) -> None:
     assert isinstance(evaluate(text), CelFailure)
 
 
+@pytest.mark.parametrize("call", ["json.marshal(%s)", "json.marshal([%s])", "lists.removeAtIndex(%s, 0)", "%s.min()"])
+def test_optional_list_item_does_not_crash_after_repeated_calls(call: str) -> None:
+    for _ in range(30):
+        evaluate(call % "[1, 2]")
+        assert isinstance(evaluate(call % "[optional.of(1), optional.of(2)]"), CelFailure)
+
+
 @pytest.mark.parametrize(
     "text",
     [
