@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 import yaml
 
+from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key
@@ -14,6 +15,7 @@ from kube.objects import ObjectKey
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
 from tests.standalone.kubectl.command import Command
+from tools.polling import poll_until
 
 Object = dict[str, Any]
 
@@ -132,6 +134,8 @@ def _providers(cluster: Cluster) -> None:
 def delete_everything(cluster: Cluster) -> None:
     cluster.kubectl.ok("delete", "service", "shop")
     cluster.kubectl.ok("wait", "--for=delete", "endpointrecordset", "--all", "--timeout=25s")
+    generated = ("get", "recordsets", "-A", "-l", f"{MANAGED_BY_LABEL}={ENDPOINT_MANAGER}", "-o", "name")
+    poll_until(lambda: not cluster.kubectl.ok(*generated), "the manager to delete the Service's RecordSets")
     for namespace in ("default", cloudflare.TEAM, "aws"):
         kubectl = cluster.kubectl.with_namespace(namespace)
         kubectl.ok("delete", "recordset,recordwithdrawal", "--all", "--timeout=25s")
