@@ -109,6 +109,16 @@ def find_names(serialized: bytes) -> set[str]:
     }
 
 
+def has_optional_map_value(serialized: bytes) -> bool:
+    """Return whether the static types show an optional stored in a map. The engine crashes when it converts one."""
+    checked = _Checked.FromString(_Envelope.FromString(serialized).value)
+    optionals = {each.key for each in checked.type_map if each.value.abstract_type}
+    entries = (each for each in _walk(checked.expr) if each.DESCRIPTOR.name == "Entry")
+    return any(each.value.id in optionals and not each.optional_entry for each in entries) or any(
+        each.value.map_type.value_type.abstract_type for each in checked.type_map
+    )
+
+
 def find_read_paths(node: Node, path: tuple[str, ...] | None = ()) -> Iterator[tuple[str, ...]]:
     """Yield the field paths whose content an expression can read. A `has()` test reads no content."""
     children: tuple[Node, ...] = ()
@@ -185,8 +195,12 @@ def _parse_comprehension(loop: Any) -> Comprehension:
 _PACKAGE: Final = "checked"
 _MESSAGES: Final[dict[str, tuple[tuple[str, int, str], ...]]] = {
     "Envelope": (("value", 2, "bytes"),),
-    "Checked": (("expr", 4, "Expr"),),
+    "Checked": (("type_map", 3, "TypeEntry*"), ("expr", 4, "Expr")),
+    "TypeEntry": (("key", 1, "int64"), ("value", 2, "Type")),
+    "Type": (("map_type", 7, "MapType"), ("abstract_type", 14, "bytes")),
+    "MapType": (("value_type", 2, "Type"),),
     "Expr": (
+        ("id", 2, "int64"),
         ("const_expr", 3, "Constant"),
         ("ident_expr", 4, "Ident"),
         ("select_expr", 5, "Select"),
@@ -201,7 +215,7 @@ _MESSAGES: Final[dict[str, tuple[tuple[str, int, str], ...]]] = {
     "Call": (("target", 1, "Expr"), ("function", 2, "string"), ("args", 3, "Expr*")),
     "List": (("elements", 1, "Expr*"),),
     "Struct": (("message_name", 1, "string"), ("entries", 2, "Entry*")),
-    "Entry": (("map_key", 3, "Expr"), ("value", 4, "Expr")),
+    "Entry": (("map_key", 3, "Expr"), ("value", 4, "Expr"), ("optional_entry", 5, "bool")),
     "Loop": (
         ("iter_var", 1, "string"),
         ("iter_range", 2, "Expr"),
@@ -241,7 +255,7 @@ def _add_field(message: Any, name: str, number: int, kind: str) -> None:
         field.type, field.type_name = types.TYPE_MESSAGE, f".{_PACKAGE}.{element}"
     else:
         field.type = getattr(types, f"TYPE_{element.upper()}")
-    if message.name == "Expr":
+    if message.name == "Expr" and name != "id":
         field.oneof_index = 0
 
 

@@ -30,6 +30,7 @@ from controllers.core.celruntime.cost import (
     estimate_cost,
     find_names,
     find_read_paths,
+    has_optional_map_value,
     parse_checked,
     rename_calls,
 )
@@ -223,7 +224,7 @@ class Expression:
                     _format_engine_error(str(result.value())).replace(f"{_CACHED_MATCHES}(", f"{_MATCHES}(")
                 )
             return to_json(result.plain_value())
-        except (RuntimeError, TypeError) as error:  # engine errors, or a result with no Python equivalent
+        except (RuntimeError, SystemError, TypeError) as error:  # engine errors, or a result with no Python equivalent
             return CelFailure(_format_engine_error(str(error)))
 
 
@@ -266,6 +267,8 @@ class Environment:
                 compiled = self._untyped.deserialize(rename_calls(compiled.serialize(), {_MATCHES: _CACHED_MATCHES}))
         except RuntimeError as error:
             return CelFailure(_format_engine_error(str(error)))
+        if self._bounded and has_optional_map_value(checked.serialize()):
+            return CelFailure("a map value must not be optional; use orValue(), or write the entry as `?key: value`")
         if not _has_type(checked.return_type(), result_type):
             return CelFailure(
                 f"expression must evaluate to {_TYPE_DESCRIPTIONS[result_type]}, got {checked.return_type().name()}"

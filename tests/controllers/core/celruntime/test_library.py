@@ -94,3 +94,14 @@ def test_optional_list_item_does_not_crash_after_repeated_calls(call: str) -> No
 )
 def test_cost_is_limited(text: str) -> None:
     assert "cost" in compile_error(f"{{'v': {text}}}", ResultType.OBJECT)
+
+
+@pytest.mark.parametrize(
+    "text", ["self.?name", "json.marshal({'a': optional.of(1)})", "{'a': 1}.transformMap(k, v, optional.of(v))"]
+)
+def test_optional_map_value_is_rejected(text: str) -> None:
+    assert "orValue()" in compile_error(f"{{'n': 1, 'v': {text}}}", ResultType.OBJECT)
+
+
+def test_optional_map_entry_is_allowed() -> None:
+    assert evaluate("{?'a': self.open.?a, ?'z': self.open.?z}") == {"v": {"a": 1}}
