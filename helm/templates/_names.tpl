@@ -15,14 +15,14 @@
 {{- end }}
 
 {{- define "dns-api.labels" -}}
-app.kubernetes.io/name: {{ include "dns-api.name" . }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/name: {{ include "dns-api.name" . | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- /* The CLI reads this label to find renamed objects. */}}
 {{- with .Values.fullnameOverride | default .Values.nameOverride }}
-dns.appthrust.io/name-prefix: {{ . }}
+dns.appthrust.io/name-prefix: {{ . | quote }}
 {{- end }}
 {{- with .Values.commonLabels }}
 {{ toYaml . }}
@@ -31,7 +31,7 @@ dns.appthrust.io/name-prefix: {{ . }}
 
 {{/* The labels that select a component's pods. Takes (list $ COMPONENT). */}}
 {{- define "dns-api.selector" -}}
-app.kubernetes.io/name: {{ include "dns-api.name" (first .) }}
+app.kubernetes.io/name: {{ include "dns-api.name" (first .) | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
@@ -97,7 +97,7 @@ imagePullSecrets:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .part.priorityClassName }}
-priorityClassName: {{ . }}
+priorityClassName: {{ . | quote }}
 {{- end }}
 {{- with .part.nodeSelector }}
 nodeSelector:

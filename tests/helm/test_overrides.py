@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 
 import pytest
+import yaml
 
 from tests.helm.chart import ALL_ENABLED, container, find_object, names, render_error, strings
-from tools.chart import render
+from tools.chart import CHART, helm, render
 
 
 @pytest.mark.parametrize(("value", "label"), [("nameOverride", "edge"), ("fullnameOverride", "dns-api")])
@@ -63,3 +64,16 @@ def test_security_contexts_are_merged_with_the_defaults() -> None:
         assert "runAsUser" not in pod["securityContext"]
         assert pod["securityContext"]["runAsNonRoot"] is True
         assert container(manifests, component)["securityContext"]["capabilities"] == {"drop": ["ALL"], "add": added}
+
+
+def test_names_that_look_like_booleans_stay_strings() -> None:
+    server = ("watchNamespace", "priorityClassName", "tsigSecretName", "cookieSecretName", "tls.secretName")
+    values = ("nameOverride", *(f"providers.hosted.server.{each}" for each in (*server, "tls.issuerRef.name")))
+
+    def count(name: str) -> int:
+        settings = ",".join((*ALL_ENABLED, "updateGateway.enabled=true", *(f"{each}={name}" for each in values)))
+        done = helm("template", name, str(CHART), "-n", name, f"--set={settings}")
+        assert done.returncode == 0, done.stderr
+        return list(strings(list(yaml.load_all(done.stdout, Loader=yaml.CSafeLoader)))).count(name)
+
+    assert count("yes") == count("edge")

@@ -40,7 +40,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -135,7 +135,7 @@ spec:
       {{- if .Values.webhook.service.enabled }}
       - name: webhook-certificate
         secret:
-          secretName: {{ include "dns-api.certificate" . }}
+          secretName: {{ include "dns-api.certificate" . | quote }}
       {{- end }}
       {{- with $manager.extraVolumes }}
       {{- toYaml . | nindent 6 }}

@@ -44,7 +44,7 @@ roleRef:
   name: {{ include "dns-api.fullname" $ }}-dnssec
 subjects:
 - kind: ServiceAccount
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "manager") }}
 {{- end }}
 {{- end }}

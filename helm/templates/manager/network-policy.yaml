@@ -8,7 +8,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}

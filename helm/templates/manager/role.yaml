@@ -34,13 +34,13 @@ roleRef:
   name: {{ include "dns-api.fullname" $ }}-manager
 subjects:
 - kind: ServiceAccount
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "manager") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -50,7 +50,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-manager
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -60,7 +60,7 @@ roleRef:
   name: {{ include "dns-api.fullname" $ }}-manager
 subjects:
 - kind: ServiceAccount
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "manager") }}
 {{- if include "dns-api.converting" . | fromJsonArray }}
 ---
@@ -78,7 +78,7 @@ roleRef:
   name: extension-apiserver-authentication-reader
 subjects:
 - kind: ServiceAccount
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "manager") }}
 {{- end }}
 {{- end }}

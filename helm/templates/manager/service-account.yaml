@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "manager") }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}

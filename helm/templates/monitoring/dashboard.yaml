@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-dashboard
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}

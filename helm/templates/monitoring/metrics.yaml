@@ -6,7 +6,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-{{ $component }}-metrics
   labels:
     {{- include "dns-api.labels" $ | nindent 4 }}
@@ -26,7 +26,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-{{ $component }}
   labels:
     {{- include "dns-api.labels" $ | nindent 4 }}

@@ -2,8 +2,8 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  namespace: {{ .Release.Namespace }}
-  name: {{ include "dns-api.fullname" $ }}
+  namespace: {{ .Release.Namespace | quote }}
+  name: {{ include "dns-api.fullname" $ | quote }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
     {{- with .Values.monitoring.prometheusRule.labels }}

@@ -19,7 +19,7 @@ spec:
   groupPriorityMinimum: 1000
   versionPriority: 15
   service:
-    namespace: {{ $.Release.Namespace }}
+    namespace: {{ $.Release.Namespace | quote }}
     name: {{ include "dns-api.fullname" $ }}-webhook-service
     port: 443
   {{- if not $.Values.webhook.certManager.enabled }}

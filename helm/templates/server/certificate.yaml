@@ -3,7 +3,7 @@
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -14,8 +14,8 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  secretName: {{ $tls.secretName }}
+  secretName: {{ $tls.secretName | quote }}
   issuerRef:
     kind: {{ $tls.issuerRef.kind }}
-    name: {{ $tls.issuerRef.name }}
+    name: {{ $tls.issuerRef.name | quote }}
 {{- end }}

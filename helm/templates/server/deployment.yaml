@@ -59,7 +59,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-server
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -179,17 +179,17 @@ spec:
       {{- if $server.tls.enabled }}
       - name: tls
         secret:
-          secretName: {{ $server.tls.secretName }}
+          secretName: {{ $server.tls.secretName | quote }}
       {{- end }}
       {{- with $server.tsigSecretName }}
       - name: tsig
         secret:
-          secretName: {{ . }}
+          secretName: {{ . | quote }}
       {{- end }}
       {{- with $server.cookieSecretName }}
       - name: cookie
         secret:
-          secretName: {{ . }}
+          secretName: {{ . | quote }}
       {{- end }}
       {{- with $server.extraVolumes }}
       {{- toYaml . | nindent 6 }}

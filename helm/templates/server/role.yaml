@@ -6,7 +6,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}
 metadata:
   {{- with $namespace }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   {{- end }}
   name: {{ include "dns-api.fullname" $ }}-server
   labels:
@@ -18,7 +18,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}Binding
 metadata:
   {{- with $namespace }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   {{- end }}
   name: {{ include "dns-api.fullname" $ }}-server
   labels:
@@ -29,6 +29,6 @@ roleRef:
   name: {{ include "dns-api.fullname" $ }}-server
 subjects:
 - kind: ServiceAccount
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "server") }}
 {{- end }}

@@ -10,7 +10,7 @@ labels:
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   {{- include "dns-api.update-gateway-metadata" . | nindent 2 }}
 spec:
   # Only the holder of the Lease is ready, so the old pod must stop first.

@@ -2,7 +2,7 @@
 {{- $rules := (.Files.Get "files/rbac.yaml" | fromYaml).updateGateway }}
 {{- range $kind, $granted := dict "ClusterRole" $rules.cluster "Role" $rules.namespaced }}
 {{- $metadata := include "dns-api.update-gateway-metadata" $ }}
-{{- if eq $kind "Role" }}{{ $metadata = printf "namespace: %s\n%s" $.Release.Namespace $metadata }}{{ end }}
+{{- if eq $kind "Role" }}{{ $metadata = printf "namespace: %q\n%s" $.Release.Namespace $metadata }}{{ end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}
@@ -21,7 +21,7 @@ roleRef:
   name: {{ include "dns-api.fullname" $ }}-update-gateway
 subjects:
 - kind: ServiceAccount
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   name: {{ include "dns-api.service-account" (list $ "update-gateway") }}
 {{- end }}
 {{- end }}

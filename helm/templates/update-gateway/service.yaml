@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   {{- include "dns-api.update-gateway-metadata" . | nindent 2 }}
   {{- with .Values.updateGateway.service.annotations }}
   annotations:

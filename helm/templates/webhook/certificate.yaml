@@ -4,7 +4,7 @@
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-webhook-root
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -14,7 +14,7 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-webhook-root
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -33,7 +33,7 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-webhook
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
@@ -44,7 +44,7 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   name: {{ include "dns-api.fullname" $ }}-webhook
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}

@@ -13,7 +13,7 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
-  name: {{ include "dns-api.fullname" $ }}
+  name: {{ include "dns-api.fullname" $ | quote }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
   {{- if .Values.webhook.certManager.enabled }}
