@@ -65,6 +65,8 @@ class CollectionLiteral:
 
     elements: tuple[Node, ...]
     message: str
+    optional_indices: frozenset[int]
+    """The elements that are written as `?item` or `?key: value`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,16 +109,6 @@ def find_names(serialized: bytes) -> set[str]:
     return {item.ident_expr.name or item.select_expr.field for item in messages if item.DESCRIPTOR.name == "Expr"} - {
         ""
     }
-
-
-def has_optional_map_value(serialized: bytes) -> bool:
-    """Return whether the static types show an optional stored in a map. The engine crashes when it converts one."""
-    checked = _Checked.FromString(_Envelope.FromString(serialized).value)
-    optionals = {each.key for each in checked.type_map if each.value.abstract_type}
-    entries = (each for each in _walk(checked.expr) if each.DESCRIPTOR.name == "Entry")
-    return any(each.value.id in optionals and not each.optional_entry for each in entries) or any(
-        each.value.map_type.value_type.abstract_type for each in checked.type_map
-    )
 
 
 def find_read_paths(node: Node, path: tuple[str, ...] | None = ()) -> Iterator[tuple[str, ...]]:
@@ -162,22 +154,25 @@ def _parse_node(expr: Any) -> Node:
             target = (_parse_node(call.target),) if call.HasField("target") else ()
             return Call(call.function, target + tuple(_parse_node(item) for item in call.args))
         case "list_expr":
-            return CollectionLiteral(tuple(_parse_node(item) for item in expr.list_expr.elements), "")
+            items = expr.list_expr
+            return CollectionLiteral(tuple(map(_parse_node, items.elements)), "", frozenset(items.optional_indices))
         case "struct_expr":
-            return CollectionLiteral(tuple(_parse_entries(expr.struct_expr.entries)), expr.struct_expr.message_name)
+            return _parse_struct(expr.struct_expr)
         case "comprehension_expr":
             return _parse_comprehension(expr.comprehension_expr)
         case kind:
             raise ValueError(f"unsupported expression kind {kind}")
 
 
-def _parse_entries(entries: Any) -> list[Node]:
-    nodes = []
-    for entry in entries:
+def _parse_struct(struct: Any) -> CollectionLiteral:
+    nodes, optional_indices = [], set()
+    for entry in struct.entries:
         if entry.HasField("map_key"):
             nodes.append(_parse_node(entry.map_key))
+        if entry.optional_entry:
+            optional_indices.add(len(nodes))
         nodes.append(_parse_node(entry.value))
-    return nodes
+    return CollectionLiteral(tuple(nodes), struct.message_name, frozenset(optional_indices))
 
 
 def _parse_comprehension(loop: Any) -> Comprehension:
@@ -195,12 +190,8 @@ def _parse_comprehension(loop: Any) -> Comprehension:
 _PACKAGE: Final = "checked"
 _MESSAGES: Final[dict[str, tuple[tuple[str, int, str], ...]]] = {
     "Envelope": (("value", 2, "bytes"),),
-    "Checked": (("type_map", 3, "TypeEntry*"), ("expr", 4, "Expr")),
-    "TypeEntry": (("key", 1, "int64"), ("value", 2, "Type")),
-    "Type": (("map_type", 7, "MapType"), ("abstract_type", 14, "bytes")),
-    "MapType": (("value_type", 2, "Type"),),
+    "Checked": (("expr", 4, "Expr"),),
     "Expr": (
-        ("id", 2, "int64"),
         ("const_expr", 3, "Constant"),
         ("ident_expr", 4, "Ident"),
         ("select_expr", 5, "Select"),
@@ -213,7 +204,7 @@ _MESSAGES: Final[dict[str, tuple[tuple[str, int, str], ...]]] = {
     "Ident": (("name", 1, "string"),),
     "Select": (("operand", 1, "Expr"), ("field", 2, "string"), ("test_only", 3, "bool")),
     "Call": (("target", 1, "Expr"), ("function", 2, "string"), ("args", 3, "Expr*")),
-    "List": (("elements", 1, "Expr*"),),
+    "List": (("elements", 1, "Expr*"), ("optional_indices", 2, "int32*")),
     "Struct": (("message_name", 1, "string"), ("entries", 2, "Entry*")),
     "Entry": (("map_key", 3, "Expr"), ("value", 4, "Expr"), ("optional_entry", 5, "bool")),
     "Loop": (
@@ -255,7 +246,7 @@ def _add_field(message: Any, name: str, number: int, kind: str) -> None:
         field.type, field.type_name = types.TYPE_MESSAGE, f".{_PACKAGE}.{element}"
     else:
         field.type = getattr(types, f"TYPE_{element.upper()}")
-    if message.name == "Expr" and name != "id":
+    if message.name == "Expr":
         field.oneof_index = 0
 
 

@@ -30,11 +30,11 @@ from controllers.core.celruntime.cost import (
     estimate_cost,
     find_names,
     find_read_paths,
-    has_optional_map_value,
     parse_checked,
     rename_calls,
 )
 from controllers.core.celruntime.library import LIBRARY_COSTS, declare_library, to_json
+from controllers.core.celruntime.optionals import OptionalError, check_optionals
 from controllers.core.celruntime.shape import (
     InputError,
     InputSizeError,
@@ -224,7 +224,7 @@ class Expression:
                     _format_engine_error(str(result.value())).replace(f"{_CACHED_MATCHES}(", f"{_MATCHES}(")
                 )
             return to_json(result.plain_value())
-        except (RuntimeError, SystemError, TypeError) as error:  # engine errors, or a result with no Python equivalent
+        except (RuntimeError, SystemError, TypeError) as error:  # engine errors, or a result that is not JSON
             return CelFailure(_format_engine_error(str(error)))
 
 
@@ -262,24 +262,23 @@ class Environment:
             return CelFailure("expression contains a NUL character or an unpaired surrogate")
         try:
             checked = self._typed.compile(text)
+            actual_type = checked.return_type()
             compiled = self._untyped.compile(text)
             if self._bounded and _MATCHES in text:
                 compiled = self._untyped.deserialize(rename_calls(compiled.serialize(), {_MATCHES: _CACHED_MATCHES}))
         except RuntimeError as error:
             return CelFailure(_format_engine_error(str(error)))
-        if self._bounded and has_optional_map_value(checked.serialize()):
-            return CelFailure("a map value must not be optional; use orValue(), or write the entry as `?key: value`")
-        if not _has_type(checked.return_type(), result_type):
+        if not _has_type(actual_type, result_type):
             return CelFailure(
-                f"expression must evaluate to {_TYPE_DESCRIPTIONS[result_type]}, got {checked.return_type().name()}"
+                f"expression must evaluate to {_TYPE_DESCRIPTIONS[result_type]}, got {actual_type.name()}"
             )
+        if not self._bounded:
+            return Expression(text, 0, compiled)
+        tree = parse_checked(checked.serialize())
         try:
-            steps = (
-                estimate_cost(parse_checked(checked.serialize()), self._bounds, LIBRARY_COSTS).steps
-                if self._bounded
-                else 0
-            )
-        except CostError as error:
+            steps = estimate_cost(tree, self._bounds, LIBRARY_COSTS).steps
+            check_optionals(tree)
+        except (CostError, OptionalError) as error:
             return CelFailure(str(error))
         if steps > MAX_COST:
             return CelFailure(

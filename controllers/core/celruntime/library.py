@@ -5,9 +5,9 @@ The engine cannot pass opaque values to Python, so IP addresses and CIDRs are st
 
 from __future__ import annotations
 
-import gc
 import hashlib
 import json
+import math
 import re
 import struct
 from collections.abc import Callable, Mapping
@@ -36,15 +36,27 @@ _MAX_EXACT_FLOAT: Final = 2**53
 
 
 def to_json(value: Any) -> Any:
-    """Remove omitted fields and items, and convert whole doubles to integers as Go's JSON encoder does."""
+    """Remove omitted fields and items, and convert whole doubles to integers as Go's JSON encoder does.
+
+    Raises:
+        TypeError: JSON cannot represent the value.
+    """
     match value:
+        case dict() if all(isinstance(key, str) for key in value):
+            return {key: to_json(item) for key, item in value.items() if not _is_omitted(item)}
         case dict():
-            return {key: to_json(item) for key, item in value.items() if item != _OMITTED}
+            raise TypeError("JSON map keys must be strings; convert them with string()")
         case list():
-            return [to_json(item) for item in value if item != _OMITTED]
-        case float() if value.is_integer() and abs(value) <= _MAX_EXACT_FLOAT:
-            return int(value)
-    return value
+            return [to_json(item) for item in value if not _is_omitted(item)]
+        case float() if math.isfinite(value):
+            return int(value) if value.is_integer() and abs(value) <= _MAX_EXACT_FLOAT else value
+        case None | int() | str():
+            return value
+    raise TypeError(f"{value!s:.64} is not a JSON value; convert it with string() or base64.encode()")
+
+
+def _is_omitted(value: Any) -> bool:
+    return isinstance(value, bytes | bytearray) and value == _OMITTED
 
 
 def _unmarshal(text: str) -> Any:
@@ -197,19 +209,17 @@ def declare_library(*, typed: bool) -> list[Any]:
 
 
 def _call_checked(implementation: Callable[..., Any], *arguments: Any) -> Any:
-    """Call a function unless an argument contains a list item that the engine could not convert.
-
-    The engine leaves a null pointer in its place, and reading it crashes the process. `gc.get_referents` skips it.
-    """
-    pending = list(arguments)
+    """Call a function, and reject a result that the engine would silently truncate at a NUL character."""
+    pending = [result := implementation(*arguments)]
     while pending:
-        if isinstance(value := pending.pop(), dict):
-            pending += value.values()
-        elif isinstance(value, list):
-            if len(gc.get_referents(value)) != len(value):
-                raise ValueError("a list argument contains an unsupported value; unwrap optionals with orValue()")
-            pending += value
-    return implementation(*arguments)
+        match value := pending.pop():
+            case dict():
+                pending += [*value, *value.values()]
+            case list():
+                pending += value
+            case str() if "\0" in value:
+                raise ValueError("the result contains a NUL character")
+    return result
 
 
 def _engine_type(name: str) -> Any:

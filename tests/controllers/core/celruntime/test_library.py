@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gc
 import json
+import sys
 from typing import Any
 
 import pytest
@@ -63,7 +65,8 @@ def test_result(text: str, expected: object) -> None:
         "json.unmarshal('NaN')",
         pytest.param(f"json.unmarshal('{'[' * 3000}')", id="nested"),
         "json.marshal(b'a')",
-        "json.marshal([optional.of(1)])",
+        r"lists.removeAtIndex(['a', 'b\u0000c'], 0)",
+        r"{'b\u0000c': 1}.merge({})",
         "self.tags.merge({})",
         "self.open.merge({'a': self.count})",
         "random.seededString(1000000000, '')",
@@ -76,11 +79,11 @@ def test_invalid_argument_fails_the_evaluation(text: str) -> None:
     assert isinstance(evaluate(text), CelFailure)
 
 
-@pytest.mark.parametrize("call", ["json.marshal(%s)", "json.marshal([%s])", "lists.removeAtIndex(%s, 0)", "%s.min()"])
-def test_optional_list_item_does_not_crash_after_repeated_calls(call: str) -> None:
-    for _ in range(30):
-        evaluate(call % "[1, 2]")
-        assert isinstance(evaluate(call % "[optional.of(1), optional.of(2)]"), CelFailure)
+@pytest.mark.parametrize("text", ["b'a'", "duration('1s')", "[timestamp(0)]", "type(1)", "1.0 / 0.0", "{1: 2}"])
+def test_result_must_be_json(text: str) -> None:
+    failure = evaluate(text)
+    assert isinstance(failure, CelFailure)
+    assert "string()" in failure.reason
 
 
 @pytest.mark.parametrize(
@@ -96,12 +99,51 @@ def test_cost_is_limited(text: str) -> None:
     assert "cost" in compile_error(f"{{'v': {text}}}", ResultType.OBJECT)
 
 
-@pytest.mark.parametrize(
-    "text", ["self.?name", "json.marshal({'a': optional.of(1)})", "{'a': 1}.transformMap(k, v, optional.of(v))"]
-)
-def test_optional_map_value_is_rejected(text: str) -> None:
-    assert "orValue()" in compile_error(f"{{'n': 1, 'v': {text}}}", ResultType.OBJECT)
+OPTIONALS = [
+    "optional.of(1)",
+    "dyn(optional.ofNonZeroValue(1))",
+    "self.open.?a",
+    "self.?open.a",
+    "self.?open['a']",
+    "dyn([1])[?0]",
+    "[1].first()",
+    "optional.none().or([1].last())",
+    "(false ? dyn(2) : optional.of(1))",
+    "cel.bind(x, dyn(optional.of(1)), cel.bind(y, x, y))",
+    "optional.of(0).optMap(x, x + 1)",
+    "optional.of(0).optFlatMap(x, optional.of(1))",
+]
 
 
-def test_optional_map_entry_is_allowed() -> None:
-    assert evaluate("{?'a': self.open.?a, ?'z': self.open.?z}") == {"v": {"a": 1}}
+@pytest.mark.parametrize("optional", OPTIONALS)
+def test_optional_that_would_crash_the_engine_is_rejected(optional: str) -> None:
+    for use in (
+        "%s",
+        "[%s]",
+        "[1].map(i, %s)",
+        "json.marshal({'a': %s})",
+        "{?'a': optional.of(%s)}",
+        "self.open.?z.orValue(%s)",
+    ):
+        assert "orValue()" in compile_error(f"{{'v': {use % optional}}}", ResultType.OBJECT), use
+
+
+@pytest.mark.parametrize("optional", OPTIONALS)
+def test_unwrapped_optional_is_allowed(optional: str) -> None:
+    typed = f"{optional}.or(optional.none())"
+    text = f"[{optional}.orValue(0), ?{typed}, {{?'a': {typed}, ?'z': self.open.?z}}]"
+    assert evaluate(text) == {"v": [1, 1, {"a": 1}]}
+
+
+def test_unsupported_map_key_type_is_a_compile_error() -> None:
+    assert "map key" in compile_error("{'v': {null: 1}}", ResultType.OBJECT)
+
+
+def test_null_result_keeps_its_reference() -> None:
+    """cel-expr-python 0.1.3 released None once too often, which eventually aborted Python 3.11."""
+    expression, values = compiled("{'v': null}", ResultType.OBJECT), bind_self(SELF)
+    gc.collect()
+    before = sys.getrefcount(None)
+    for _ in range(1000):
+        assert expression.evaluate(values) == {"v": None}
+    assert sys.getrefcount(None) > before - 500
