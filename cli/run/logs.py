@@ -55,4 +55,14 @@ class _LibraryHandler(logging.Handler):
     """A handler that forwards standard library log records to structlog."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        structlog.get_logger(record.name).log(record.levelno, record.getMessage(), exc_info=record.exc_info)
+        level = logging.DEBUG if _is_closed_tls_connection(record) else record.levelno
+        structlog.get_logger(record.name).log(level, record.getMessage(), exc_info=record.exc_info)
+
+
+def _is_closed_tls_connection(record: logging.LogRecord) -> bool:
+    """Return whether uvloop reports a connection attempt that timed out just as its TLS handshake completed.
+
+    uvloop logs other lost connections at the debug level, but this one raises RuntimeError instead of OSError.
+    """
+    error = record.exc_info[1] if record.exc_info else None
+    return str(record.msg).startswith("Fatal error on SSL protocol") and str(error).endswith("the handler is closed")

@@ -6,6 +6,9 @@ import json
 import os
 import subprocess
 import sys
+from pathlib import Path
+
+from tests.server.certificate import write_certificate
 
 PROGRAM = """
 import logging
@@ -23,3 +26,35 @@ def test_library_logs_use_the_configured_format_and_do_not_block() -> None:
     line = json.loads(os.read(reading, 1_000_000).splitlines()[0])
     os.close(reading)
     assert (line["event"], line["level"]) == ("hear this", "warning")
+
+
+CANCEL_CONNECT = """
+import asyncio, contextlib, select, socket, ssl, sys, uvloop
+from cli.run.logs import LogFormat, LogLevel, configure_logging
+configure_logging(log_format=LogFormat.JSON, level=LogLevel.DEBUG)
+
+async def main():
+    loop, (near, far) = asyncio.get_running_loop(), socket.socketpair()
+    client = ssl._create_unverified_context()
+    connect = loop.create_task(loop.create_connection(asyncio.Protocol, sock=near, ssl=client, server_hostname="api"))
+    await asyncio.sleep(0)
+    while not select.select([far], [], [], 0)[0]:
+        await asyncio.sleep(0)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*sys.argv[1:])
+    far.setblocking(False)
+    server = context.wrap_socket(far, server_side=True, do_handshake_on_connect=False)
+    with contextlib.suppress(ssl.SSLWantReadError):
+        server.do_handshake()
+    connect.cancel()
+    await asyncio.wait([connect])
+    loop.call_exception_handler({"message": "Fatal error on SSL protocol", "exception": RuntimeError("a bug")})
+
+uvloop.run(main())
+"""
+
+
+def test_cancelled_tls_connect_is_not_an_error(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", CANCEL_CONNECT, *map(str, write_certificate(tmp_path, 1))]
+    log = subprocess.run(command, capture_output=True, check=True, timeout=60).stderr
+    assert [json.loads(line)["level"] for line in log.splitlines()] == ["debug", "error"]
