@@ -52,7 +52,7 @@ def to_json(value: Any) -> Any:
             return int(value) if value.is_integer() and abs(value) <= _MAX_EXACT_FLOAT else value
         case None | int() | str():
             return value
-    raise TypeError(f"{value!s:.64} is not a JSON value; convert it with string() or base64.encode()")
+    raise TypeError(f"{value!s:.64} cannot be represented as JSON; convert it with string() or base64.encode()")
 
 
 def _is_omitted(value: Any) -> bool:
