@@ -246,13 +246,17 @@ class _PartStatusBuilder:
         provider_data = _merge_provider_data(old.provider, zone.data, zone.state)
         urgent = provider_data is not old.provider and not zone.deferrable
         current = (previous,) if previous is not None and previous.observed_generation == generation else ()
+        name_servers = old.name_servers if zone.name_servers is None else zone.name_servers
         if unchanged or urgent or self._select_delay(zone.programmed, current) is None:
             desired.append(build_condition(ConditionType.PROGRAMMED, zone.programmed, generation))
         elif not old.conditions:
             return
+        else:
+            # The stored Programmed condition describes the stored name servers, so they change together.
+            name_servers = old.name_servers or name_servers
         self._zone = UnitZoneStatus(
             conditions=merge_conditions(old.conditions, desired, self._now),
-            name_servers=old.name_servers if zone.name_servers is None else zone.name_servers,
+            name_servers=name_servers,
             provider=provider_data,
         )
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -294,3 +295,14 @@ def test_unchanged_provider_data_produces_no_patch() -> None:
     zone = ZoneResult(ACCEPTED, PROGRAMMED, ("ns1.dns.test",), {"id": "Z1"}, {"ref": "r"}, {"change": "C1"})
     zone_unit.apply(reported, zone=zone)
     assert zone_unit.apply(reported, zone=zone, now=LATER) == []
+
+
+@pytest.mark.parametrize(("programmed", "expired"), [(PROGRAMMED, NO_DELAYS), (PENDING, ALL_DELAYS)])
+def test_name_servers_change_with_their_condition(programmed: ConditionResult, expired: frozenset[StatusDelay]) -> None:
+    zone_unit = StatusHarness(item("www"))
+    zone_unit.apply(SERVED)
+    changed = replace(zone_result(PENDING), name_servers=("ns9.dns.test",))
+    assert zone_unit.apply(SERVED, zone=changed) == []
+    zone_unit.apply(SERVED, zone=replace(changed, programmed=programmed), expired=expired)
+    assert zone_unit.status.zone is not None
+    assert zone_unit.status.zone.name_servers == ("ns9.dns.test",)
