@@ -161,6 +161,7 @@ def fail_writes(patch: pytest.MonkeyPatch, errors: Iterator[Exception | None]) -
         patch.setattr(Transaction, method.__name__, write)
 
 
+@pytest.mark.slow
 def test_crash_after_any_write_publishes_nothing(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
     with scenario.gateway():
@@ -228,6 +229,7 @@ def test_update_that_spans_parts_is_published_at_once(harness: Harness, monkeypa
     assert published - {(60, 60)} == {(90, 90)}
 
 
+@pytest.mark.slow
 def test_stalled_namespace_cannot_occupy_all_workers(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.apps.update.controller.WORKERS", 3)
     monkeypatch.setattr("controllers.apps.update.controller.WORKERS_PER_NAMESPACE", 2)

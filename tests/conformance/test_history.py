@@ -120,6 +120,7 @@ def test_changes_made_without_a_manager_are_recorded_and_rolled_back(harness: Ha
     assert case.plan(good).steps == []
 
 
+@pytest.mark.slow
 def test_failing_history_blocks_nothing_and_lost_changes_are_recovered(harness: Harness) -> None:
     case = Scenario(harness)
     harness.publish(case.a("changed"))
@@ -151,6 +152,7 @@ def test_write_with_a_lost_response_is_recorded_once(harness: Harness, monkeypat
     assert case.changes_after(0) == [("first", "create", "test"), ("second", "create", "test")]
 
 
+@pytest.mark.slow
 def test_rollback_past_truncated_or_lost_changes_fails(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
     case = Scenario(harness)

@@ -1,7 +1,7 @@
 """The provider contract, checked through the Kubernetes API and each provider's backend.
 
 A new provider needs a driver in `drivers.py`. A new record type needs an entry in `SAMPLES`.
-Select one provider with `-k`, for example `pytest tests/conformance -k route53`.
+Select one provider with `-k`, for example `pytest tests/conformance -m '' -k route53`. `-m ''` includes the slow tests.
 """
 
 from __future__ import annotations
@@ -186,6 +186,7 @@ def test_unsupported_type_error_names_the_type_and_provider(harness: Harness, ca
             harness.apply(case.record_set("sd", "TXT", {"rdata": ['"a" "b"']}))
 
 
+@pytest.mark.slow
 @clouds
 def test_extended_types_are_updated_and_deleted_with_ownership(harness: Harness, case: Scenario) -> None:
     harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
@@ -260,6 +261,7 @@ def served(case: Scenario) -> list[str]:
     return [text.rstrip(".") for _, text in case.lookup("www") | case.lookup("www", "CNAME")]
 
 
+@pytest.mark.slow
 @clouds
 @pytest.mark.parametrize("mode", ["ownership", "lost request", "lost response"])
 def test_name_exists_after_every_batch_of_a_handover(
@@ -285,6 +287,7 @@ def test_name_exists_after_every_batch_of_a_handover(
     assert served(case) == [], "the last RecordSet must own its records"
 
 
+@pytest.mark.slow
 @clouds
 @pytest.mark.parametrize(("value", "corrected"), [("example.net", True), (OLD, False)])
 def test_rejected_replacement_keeps_the_old_records(
@@ -330,6 +333,7 @@ def test_cname_replaces_addresses_only_once_it_resolves(harness: Harness, case: 
     case.set_addresses("foreign")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider", ["hosted"])
 @pytest.mark.parametrize("split", [False, True])
 def test_handover_survives_failed_zone_unit_writes(
@@ -381,6 +385,7 @@ def test_drift_is_corrected(harness: Harness, case: Scenario) -> None:
             break
 
 
+@pytest.mark.slow
 @all_providers
 def test_restart_writes_nothing_and_applies_missed_changes(harness: Harness, case: Scenario) -> None:
     deleted = case.a("deleted", OLD)
@@ -398,6 +403,7 @@ def test_restart_writes_nothing_and_applies_missed_changes(harness: Harness, cas
     assert [case.lookup(each) for each in ("changed", "added", "deleted")] == [rrset("A", NEW), rrset("A", NEW), set()]
 
 
+@pytest.mark.slow
 @all_providers
 def test_outage_is_reported_and_changes_resume_afterwards(harness: Harness, case: Scenario) -> None:
     kept, added, deleted = case.a("kept", OLD), case.a("added", NEW), case.a("deleted", OLD)

@@ -87,6 +87,7 @@ def test_manifest_round_trips(owner: OwnerID, revision: int, previous: bytes, pa
     assert encoded.manifest == manifest
 
 
+@pytest.mark.slow
 @given(snapshots(), st.data())
 def test_randomly_corrupted_page_is_rejected(snapshot: Snapshot, data: st.DataObject) -> None:
     if not snapshot.pages:

@@ -161,14 +161,15 @@ def explore(harness: Harness, provider: str, profile: settings) -> None:
     run_state_machine_as_test(lambda: Tenants(harness, provider), settings=profile)  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider", PROVIDERS)
-@pytest.mark.parametrize("profile", [FAST, pytest.param(THOROUGH, marks=pytest.mark.slow)], ids=["fast", "thorough"])
-def test_tenant_cannot_change_another_tenants_answers(harness: Harness, provider: str, profile: settings) -> None:
-    explore(harness, provider, profile)
+def test_tenant_cannot_change_another_tenants_answers(harness: Harness, provider: str) -> None:
+    explore(harness, provider, THOROUGH)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("provider", PROVIDERS)
-@pytest.mark.parametrize("removed", ["authority", pytest.param("occlusion", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("removed", ["authority", "occlusion"])
 def test_property_fails_without_the_rule(
     harness: Harness, monkeypatch: pytest.MonkeyPatch, provider: str, removed: str
 ) -> None:

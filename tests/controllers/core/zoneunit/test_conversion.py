@@ -256,6 +256,7 @@ async def test_invalid_payload_is_not_sent_to_the_webhook(world: World) -> None:
     assert world.webhook.requests == []
 
 
+@pytest.mark.slow
 async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
     world.webhook.handler = hang
     spec = provider_spec(world.webhook.declaration(timeoutSeconds=7))

@@ -42,6 +42,7 @@ def programmed(parser: ZoneUnitParser, spec: ZoneUnitSpec, step: int) -> ZoneUni
     return parser({"metadata": meta("team", f"p{spec.part}", generation=step), "spec": spec.dump(), "status": status})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(effort(4, full=30)))
 def test_incremental_composition_equals_full_composition(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_PART_ITEMS", 3)

@@ -67,6 +67,7 @@ async def test_record_stays_programmed_during_short_outage(env: Harness) -> None
 QUICK = (FaultKind.SERVER_ERROR, FaultKind.OK_HTML, FaultKind.AFTER_HANG_UP, FaultKind.MALFORMED_ID)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind", [pytest.param(kind, marks=() if kind in QUICK else pytest.mark.slow) for kind in FaultKind]
 )
@@ -84,6 +85,7 @@ async def test_record_creation_recovers_from_api_fault(env: Harness, kind: Fault
     assert env.records() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [FaultKind.MALFORMED_ID, FaultKind.DUPLICATE_ID])
 @pytest.mark.parametrize("where", ["listing", "batch"])
 async def test_invalid_record_ids_are_not_written_to_status(env: Harness, kind: FaultKind, where: str) -> None:
@@ -118,6 +120,7 @@ async def test_record_is_programmed_after_throttling(env: Harness) -> None:
     assert fault.times == 0
 
 
+@pytest.mark.slow
 async def test_update_backs_off_when_listed_record_is_not_found(env: Harness) -> None:
     await env.ready_zone()
     await env.publish(a("www", "192.0.2.1"))
@@ -133,6 +136,7 @@ async def test_update_backs_off_when_listed_record_is_not_found(env: Harness) ->
     await env.wait_until(lambda: env.is_programmed("www"))
 
 
+@pytest.mark.slow
 async def test_resources_stay_programmed_while_rate_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         "tests.controllers.providers.cloudflare.harness.RATE_LIMIT", RateLimitPolicy(10_000, 10_000, max_wait_s=0.1)
@@ -184,6 +188,7 @@ def posts(env: Harness, name: str) -> list[list[dict[str, Any]]]:
     return [body for body in bodies if any(name in each["name"] for each in body)]
 
 
+@pytest.mark.slow
 async def test_rejected_change_is_retried_in_own_batch_after_backoff(tmp_path: Path) -> None:
     async with Harness(tmp_path, intervals=replace(INTERVALS, rejection_retry_s=600.0)) as env:
         env.cloudflare.state.plan = "free"
@@ -218,6 +223,7 @@ async def test_record_normalized_by_cloudflare_is_not_rewritten_repeatedly(tmp_p
         assert sum(bool(body.get("patches")) for body in sent) <= 1
 
 
+@pytest.mark.slow
 async def test_records_are_created_up_to_zone_quota(env: Harness) -> None:
     env.cloudflare.state.plan = "free"
     env.cloudflare.state.quotas["free"] = 6
@@ -281,6 +287,7 @@ async def test_deletion_removes_record_missing_from_listing(env: Harness) -> Non
     assert env.records() == []
 
 
+@pytest.mark.slow
 async def test_lookups_of_unlisted_records_are_limited_per_reconcile(env: Harness) -> None:
     zone_id = await env.ready_zone()
     names = [f"h{number}" for number in range(4)]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.providers.external.config import ExternalConfig
@@ -20,6 +22,7 @@ def apex(*names: str) -> str:
     return "".join(f"@ NS {name}\n" for name in names) + HOSTS
 
 
+@pytest.mark.slow
 async def test_withdrawal_checks_servers_from_every_ns_set(tmp_path: Path) -> None:
     both, all_three = apex("ns1", "ns2"), apex("ns1", "ns2", "ns3")
     network = build_network(PARENT, {ONE: both, TWO: all_three, THREE: all_three + WITH_ADDRESS})

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from tests.controllers.probe.reference_servers import blackhole_server, run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
@@ -89,6 +91,7 @@ async def test_conditions_track_external_zone_edits(tmp_path: Path) -> None:
         assert message == f"3 of 3 servers answer with the records. TTL: expected 300, got {bind.address} 60."
 
 
+@pytest.mark.slow
 async def test_lame_unreachable_and_stale_servers_have_distinct_reasons(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "good", {DOMAIN: zone_text(DOMAIN, RECORDS, 2)}) as good,

@@ -5,6 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS, parse_record_withdrawal
 from controllers.core.withdrawal.waiver import spec_digest
@@ -75,6 +77,7 @@ async def test_verification_requires_two_clean_probes_one_ttl_apart(tmp_path: Pa
         await until("False", "NotWithdrawn", "Ready")
 
 
+@pytest.mark.slow
 async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> None:
     async with (
         run_reference_server("knot", tmp_path / "knot", {DOMAIN: zone_text(DOMAIN, WITH_ADDRESS)}) as one,
@@ -104,6 +107,7 @@ async def test_restart_resets_only_incomplete_verification(tmp_path: Path) -> No
         await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "True", "Verified", "Withdrawn")
 
 
+@pytest.mark.slow
 async def test_wall_clock_jumps_do_not_affect_verification(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,
@@ -164,6 +168,7 @@ async def test_waiver_releases_address_until_waiver_is_deleted(tmp_path: Path) -
         await env.wait_for_condition(RECORD_WITHDRAWAL_WAIVERS, "release", "False", "InvalidWaiver", "Accepted")
 
 
+@pytest.mark.slow
 async def test_withdrawal_handles_wildcards_cnames_and_unreachable_servers(tmp_path: Path) -> None:
     body = BASE + f"*.app IN A {ADDRESS}\nloop IN CNAME loop2\nloop2 IN CNAME loop\nout IN CNAME www.elsewhere.test.\n"
     async with (
@@ -207,6 +212,7 @@ async def test_withdrawal_is_rejected_when_provider_lacks_support(tmp_path: Path
         await env.wait_for_condition(RECORD_WITHDRAWALS, "old", "False", "NotAccepted", "Ready")
 
 
+@pytest.mark.slow
 async def test_ttl_of_deleted_record_set_survives_restart(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, WITHOUT_ADDRESS)}) as one,

@@ -119,6 +119,7 @@ async def test_invalid_input_error_does_not_block_other_record_sets(env: Harness
     await env.wait_until_programmed(RECORD_SETS, "bad")
 
 
+@pytest.mark.slow
 async def test_batches_stay_within_route53_limits(env: Harness) -> None:
     # Twelve values of 3,900 characters exceed the 32,000-character limit, and updates count twice.
     texts = [txt(f"t{number}", "x" * 3900, name=f"t{number}") for number in range(12)]
@@ -146,6 +147,7 @@ async def test_record_set_too_large_for_upsert_is_replaced_in_one_batch(env: Har
     assert actions == [["CREATE"], ["UPSERT"], ["DELETE", "CREATE"]]
 
 
+@pytest.mark.slow
 async def test_changes_beyond_batch_limit_are_deferred(env: Harness) -> None:
     env.aws.route53.polls_until_insync = 40
     await env.set_up()
@@ -249,6 +251,7 @@ async def test_pagination_follows_set_identifiers(env: Harness) -> None:
     await env.wait_for_condition(RECORD_SETS, "text", "Programmed", "False", "ProviderConflict")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault_kind", "reason"),
     [(FaultKind.THROTTLING, "ProviderUnavailable"), (FaultKind.PRIOR_REQUEST, "ProviderChangeDeferred")],
