@@ -306,6 +306,8 @@ class _Estimator:
                 return CostEstimate(
                     _NODE_COST, text_bound(node.octets if node.text is None else len(node.text.encode()))
                 )
+            case Ident() if node.name.startswith("."):  # The checker keeps the dot only for a shadowed variable.
+                raise CostError(f"cannot estimate the cost of {node.name}; rename the local variable that shadows it")
             case Ident():
                 return CostEstimate(_NODE_COST, scope.get(node.name, SCALAR_BOUND))
             case Select():

@@ -36,7 +36,7 @@ def check_optionals(node: Node, variables: frozenset[str] = frozenset(), *, allo
         case Literal():
             pass
         case Ident():
-            optional = node.name.lstrip(".") in variables
+            optional = node.name in variables
         case Select():
             optional = check_optionals(node.operand, variables, allowed=True) and not node.test_only
         case CollectionLiteral():

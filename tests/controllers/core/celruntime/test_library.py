@@ -90,6 +90,9 @@ def test_result_must_be_json(text: str) -> None:
     "text",
     [
         "self.records.map(r, self.open.merge({}))",
+        "cel.bind(self, 1, .self.name" + ".replace('', .self.name)" * 4 + ")",
+        "[1].map(self, .self.name" + ".replace('', .self.name)" * 4 + ")",
+        ".self.name" + ".replace('', .self.name)" * 4,
         "json.marshal(" * 8 + "self.name" + ")" * 8,
         "cel.bind(x, self.open, " + "cel.bind(x, [x, x, x, x, x, x, x, x], " * 4 + "x" + ")" * 5,
         "self.open.all(k, v, v.all(a, v.all(b, a == b)))",
