@@ -244,19 +244,17 @@ class _PartStatusBuilder:
         previous = find_condition(old.conditions, ConditionType.PROGRAMMED)
         unchanged = previous is not None and _condition_matches(previous, zone.programmed, generation)
         provider_data = _merge_provider_data(old.provider, zone.data, zone.state)
-        urgent = provider_data is not old.provider and not zone.deferrable
+        # The stored Programmed condition describes the stored name servers, so they change together.
+        name_servers_changed = bool(old.name_servers and zone.name_servers) and zone.name_servers != old.name_servers
+        urgent = name_servers_changed or (provider_data is not old.provider and not zone.deferrable)
         current = (previous,) if previous is not None and previous.observed_generation == generation else ()
-        name_servers = old.name_servers if zone.name_servers is None else zone.name_servers
         if unchanged or urgent or self._select_delay(zone.programmed, current) is None:
             desired.append(build_condition(ConditionType.PROGRAMMED, zone.programmed, generation))
         elif not old.conditions:
             return
-        else:
-            # The stored Programmed condition describes the stored name servers, so they change together.
-            name_servers = old.name_servers or name_servers
         self._zone = UnitZoneStatus(
             conditions=merge_conditions(old.conditions, desired, self._now),
-            name_servers=name_servers,
+            name_servers=old.name_servers if zone.name_servers is None else zone.name_servers,
             provider=provider_data,
         )
 

@@ -297,12 +297,11 @@ def test_unchanged_provider_data_produces_no_patch() -> None:
     assert zone_unit.apply(reported, zone=zone, now=LATER) == []
 
 
-@pytest.mark.parametrize(("programmed", "expired"), [(PROGRAMMED, NO_DELAYS), (PENDING, ALL_DELAYS)])
-def test_name_servers_change_with_their_condition(programmed: ConditionResult, expired: frozenset[StatusDelay]) -> None:
+def test_new_name_servers_are_pending_without_a_delay() -> None:
     zone_unit = StatusHarness(item("www"))
     zone_unit.apply(SERVED)
-    changed = replace(zone_result(PENDING), name_servers=("ns9.dns.test",))
-    assert zone_unit.apply(SERVED, zone=changed) == []
-    zone_unit.apply(SERVED, zone=replace(changed, programmed=programmed), expired=expired)
-    assert zone_unit.status.zone is not None
-    assert zone_unit.status.zone.name_servers == ("ns9.dns.test",)
+    zone_unit.apply(SERVED, zone=replace(zone_result(PENDING), name_servers=("ns9.dns.test",)))
+    zone = zone_unit.status.zone
+    assert zone is not None
+    assert zone.name_servers == ("ns9.dns.test",)
+    assert [each.reason for each in zone.conditions if each.type == "Programmed"] == ["ProviderChangePending"]
