@@ -98,7 +98,7 @@ def _run(programs: Path, arguments: list[str]) -> int:
         codes = [_pytest(name, list(args), environment, programs) for name, args in suites.items()]
         audit_environment = environment | {"DNS_API_KUBE_AUDIT_OF_ALL": audit}
         codes.append(_pytest("RBAC", list(rbac), audit_environment, programs))
-    return max(codes)
+    return int(any(codes))  # A run that a signal killed has a negative code.
 
 
 def _pytest(name: str, args: list[str], environment: Mapping[str, str], programs: Path) -> int:
