@@ -170,7 +170,6 @@ async def test_edit_conflict_trace_delete_and_rollback(user: User, cli: Cli) -> 
     await user.sees("NOERROR")
 
 
-@pytest.mark.slow
 async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
     await user.click("Import")
     await user.fill(text="$INCLUDE /etc/passwd")
@@ -205,7 +204,6 @@ async def test_import_search_export_and_approval(user: User, cli: Cli) -> None:
     await user.resolves("h42", "198.51.100.1")
 
 
-@pytest.mark.slow
 async def test_markup_is_inert(user: User, cli: Cli) -> None:
     markup = "</textarea><img id=injected src=x onerror=window.ran=1>"
     await user.page.emulate_media(color_scheme="dark")

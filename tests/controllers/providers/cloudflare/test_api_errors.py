@@ -67,7 +67,6 @@ async def test_record_stays_programmed_during_short_outage(env: Harness) -> None
 QUICK = (FaultKind.SERVER_ERROR, FaultKind.OK_HTML, FaultKind.AFTER_HANG_UP, FaultKind.MALFORMED_ID)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind", [pytest.param(kind, marks=() if kind in QUICK else pytest.mark.slow) for kind in FaultKind]
 )

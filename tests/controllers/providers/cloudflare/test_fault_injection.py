@@ -230,7 +230,6 @@ SETTINGS: dict[str, Any] = {
 }
 
 
-@pytest.mark.slow
 @settings(max_examples=5, derandomize=True, **SETTINGS)
 @given(steps=SCHEDULES)
 def test_random_fault_schedules_converge(steps: list[Step]) -> None:
