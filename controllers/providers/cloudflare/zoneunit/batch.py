@@ -116,6 +116,9 @@ DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for 
 
 QUOTA_CODE: Final = 81045
 
+MAX_INTENTS: Final = 1000
+"""A sync ends early to save record IDs once this many RecordSets have intents, which keeps the ZoneUnit small."""
+
 SaveIntents = Callable[[Intents], Awaitable[None]]
 
 
@@ -139,6 +142,8 @@ class BatchSubmitter:
     intents: Intents
     save_intents: SaveIntents
     outcomes: dict[ObjectKey, ChangeResult] = field(default_factory=dict)
+    confirmed: set[ObjectKey] = field(default_factory=set)
+    """RecordSets whose intents can be removed when their record IDs are saved, but not before."""
     failure: CloudflareError | None = None
     quota_result: ChangeResult | None = None
     """Set once Cloudflare reports that the zone's record quota is exceeded."""
@@ -150,7 +155,7 @@ class BatchSubmitter:
         pending = list(requests)
         while pending:
             request = pending.pop(0)
-            if self.failure is not None:
+            if self.failure is not None or (self.confirmed and len(self.intents.records) >= MAX_INTENTS):
                 self._set_outcome(request, ChangeResult(DEFERRED))
             elif (within_quota := self._drop_over_quota(request)).plans:
                 pending = [*await self._send(within_quota), *pending]
@@ -224,7 +229,7 @@ class BatchSubmitter:
             record_ids[plan.item.key] = tuple(sorted([*plan.remaining_ids, *plan.unlisted_ids, *created]))
         for plan in request.plans:
             self.outcomes[plan.item.key] = ChangeResult(SUBMITTED, applied=True, ids=record_ids[plan.item.key])
-        self.intents = self.intents.without(plan.item.key for plan in request.plans if plan.outcome_known)
+        self.confirmed.update(plan.item.key for plan in request.plans if plan.outcome_known)
 
     def _record_failure(self, request: BatchRequest, error: CloudflareError) -> None:
         self.failure = error

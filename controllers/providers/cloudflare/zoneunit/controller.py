@@ -34,7 +34,6 @@ from controllers.providers.cloudflare.zoneunit.ownership import create_registry
 from controllers.providers.cloudflare.zoneunit.record_set import (
     DELETED,
     RecordSetSyncer,
-    RecordSetSyncResult,
     recorded_ids,
 )
 from controllers.providers.cloudflare.zoneunit.state import (
@@ -395,7 +394,8 @@ class ZoneUnitReconciler:
         result = await syncer.sync([item for part in items for item in part], self._statuses(view), zone.intents)
         if result.list_failed and isinstance(result.failure, RateLimitedError):
             return result.failure.retry_after_s
-        await self._report(view, items, replace(zone_result, unit_state=result.intents.dump()), result)
+        results = [[result.results[item.key] for item in part] for part in items]
+        await self._report(view, items, replace(zone_result, unit_state=result.intents.dump()), results)
         return self._requeue_s(view, cache, result.failure, result.requeue_s)
 
     async def _finalize(self, view: CloudflareView, cache: ZoneCache) -> float | None:
@@ -431,14 +431,22 @@ class ZoneUnitReconciler:
             return None
         results = [[result.results.get(item.key, ItemResult(result.programmed)) for item in part] for part in items]
         zone_result = ZoneResult(ACCEPTED, result.programmed, data=result.data, unit_state=result.intents.dump())
-        await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone_result, items, results))
+        await self._report(view, items, zone_result, results)
         return self._requeue_s(view, cache, result.failure, result.requeue_s)
 
     async def _report(
-        self, view: CloudflareView, items: Sequence[DesiredRecordSets], zone: ZoneResult, result: RecordSetSyncResult
+        self,
+        view: CloudflareView,
+        items: Sequence[DesiredRecordSets],
+        zone: ZoneResult,
+        results: list[list[ItemResult]],
     ) -> None:
-        results = [[result.results[item.key] for item in part] for part in items]
-        await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
+        patches = self._reporter.report(view.key, view.parts, zone, items, results)
+        if self._reporter.get_status(view.parts[0]).provider is not None:
+            # Part 0 stores the intents, which prove ownership until the other parts store their record IDs.
+            await send_patches(self._kube, patches[1:])
+            del patches[1:]
+        await send_patches(self._kube, patches)
 
     async def _report_blocked(
         self,

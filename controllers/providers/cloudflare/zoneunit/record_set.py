@@ -51,7 +51,7 @@ from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 
 MAX_CHANGES_PER_REQUEST: Final = 200
-"""Keeps the persisted intents small. A single RecordSet may exceed this limit."""
+"""Limits the intents that one request adds. A single RecordSet may exceed this limit."""
 
 MAX_BACKOFF_FACTOR: Final = 12
 """Cap on the retry delay of a rejected change, as a multiple of the initial delay."""
@@ -246,7 +246,7 @@ class RecordSetSyncer:
             elif old is not None and repeated:
                 rejections[key] = old
         self.cache.rejections = rejections
-        result.intents = submitter.intents.without(_resolved_intents(plans, submitter.intents))
+        result.intents = submitter.intents.without(submitter.confirmed | _resolved_intents(plans, submitter.intents))
         result.requeue_s = self._requeue_s(plans, submitter, rejections.values())
         return result
 

@@ -10,6 +10,9 @@ from typing import Any
 import pytest
 
 from controllers.api.group import RECORD_SETS
+from controllers.runtime.writes import Patch, send_patch
+from kube.client import Client
+from kube.errors import Conflict
 from kube.ratelimit import RateLimitPolicy
 from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
 from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, Harness, a, txt
@@ -301,7 +304,11 @@ async def test_lookups_of_unlisted_records_are_limited_per_reconcile(env: Harnes
         await env.delete(RECORD_SETS, name)
     await env.apply(a("new"))
     env.cloudflare.calls.clear()
+    # Until the ZoneUnit requests the deletions, the provider would recreate the missing records.
+    fault = env.cloudflare.fail(FaultKind.SERVER_ERROR, is_listing, times=1000)
     await env.start_manager()
+    await env.wait_until(lambda: env.record_has_reason("new", "Unknown", "ProviderUnavailable"))
+    fault.times = 0
     for name in names:
         await env.wait_for_deletion(RECORD_SETS, name)
     await env.wait_until(lambda: env.is_programmed("new"))
@@ -324,3 +331,33 @@ async def test_record_stays_owned_when_temporarily_unlisted(env: Harness) -> Non
 
 async def _true(value: bool) -> bool:
     return value
+
+
+@pytest.mark.parametrize(
+    "limit",
+    ["core.zoneunit.parts.MAX_PART_ITEMS", "providers.cloudflare.zoneunit.record_set.MAX_CHANGES_PER_REQUEST"],
+    ids=["several parts", "several batches"],
+)
+async def test_created_records_stay_owned_if_saving_their_ids_fails(
+    env: Harness, monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    failed: list[Patch] = []
+
+    async def fail_once(client: Client, patch: Patch) -> Any:
+        ids = [each["id"] for each in env.records() if each["name"] == f"second.{DOMAIN}"]
+        if ids and not failed and ids[0] in str(patch.operations):
+            failed.append(patch)
+            raise Conflict("injected")
+        return await send_patch(client, patch)
+
+    await env.ready_zone()
+    await env.stop_manager()
+    monkeypatch.setattr(f"controllers.{limit}", 1)
+    monkeypatch.setattr("controllers.runtime.writes.send_patch", fail_once)
+    names = ("first", "second", "third")
+    for name in names:
+        await env.apply(a(name))
+    await env.start_manager()
+    await env.wait_until(lambda: all(map(env.is_programmed, names)))
+    assert failed
+    assert len(env.records()) == len(names)

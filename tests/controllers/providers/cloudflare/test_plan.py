@@ -347,3 +347,17 @@ def test_adoption_ignores_target_case_and_undeclared_comments() -> None:
     result = plan(cname("www", "example.net", adoption={"recordIDs": [existing.id]}), [existing])
     assert result.adopted
     assert not result.change
+
+
+async def test_intents_of_earlier_batches_stay_saved_up_to_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Record IDs are saved after the last batch. Until then, only the intents prove ownership."""
+    monkeypatch.setattr("controllers.providers.cloudflare.zoneunit.batch.MAX_INTENTS", 3)
+    saved = []
+
+    async def save(intents: Intents) -> None:
+        saved.append(sorted(key.name for key in intents.records))
+
+    submitter = BatchSubmitter(cast(CloudflareClient, QuotaClient(100)), record_id(1), NOW, Intents(), save)
+    await submitter.run(build_batches(large_plans(4), 4))
+    assert saved == [["a0-a"], ["a0-a", "a1-a"], ["a0-a", "a1-a", "a2-a"]]
+    assert [each.condition.reason for each in submitter.outcomes.values()][3:] == ["ProviderChangeDeferred"]
