@@ -111,12 +111,14 @@ class _Applier:
         self._client = client
         self._settings = settings
         self._discovery = Discovery(client)
+        self._discovery_lock = asyncio.Lock()
         self._locations: dict[tuple[ResourceRef, ObjectKey], str] = {}
         self._defined: set[tuple[str, str]] = set()
 
     async def apply(self, document: Document) -> ApplyResult | DocumentError:
         try:
-            ref = await self._resolve_resource(document)
+            async with self._discovery_lock:  # The lock is fair, so the first of two duplicates always wins.
+                ref = await self._resolve_resource(document)
             if message := self._settings.resolve_namespace(ref, document.content["metadata"]) or self._check_duplicate(
                 ref, document
             ):

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from pathlib import Path
 
 import pytest
 
+from kube.discovery import Discovery
 from tests.cli.api import CONFIG_MAPS, ApiClient
 from tests.cli.command import Cli
 from tests.cli.manifest import config_map, record_set, to_yaml, zone, zone_class
@@ -139,7 +141,14 @@ def test_apply_rejects_invalid_kind_or_metadata(cli: Cli, change: dict[str, obje
     assert error in stderr
 
 
-def test_apply_rejects_duplicate_manifests(cli: Cli) -> None:
+def test_apply_rejects_duplicate_manifests(cli: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
+    resolve, delays_s = Discovery.resolve_kind, iter([0.2])
+
+    async def delay_first(discovery: Discovery, api_version: str, kind: str) -> object:
+        await asyncio.sleep(next(delays_s, 0))
+        return await resolve(discovery, api_version, kind)
+
+    monkeypatch.setattr(Discovery, "resolve_kind", delay_first)
     result = cli.run("apply", "-f", "-", stdin=to_yaml(config_map("x", {"a": "1"}), config_map("x", {"a": "2"})))
     assert (result.code, result.stdout) == (1, "configmap/x created\n")
     assert "defines the same object as standard input (document 1)" in result.stderr
