@@ -43,6 +43,7 @@ SUITES: Final[Mapping[str, tuple[str, ...]]] = {
     "behaviour of the API": (*SERIAL, *LONG, *STANDALONE, "tests/helm/test_install.py"),
     "contract, hosted, Route 53, Cloudflare": (
         *PARALLEL,
+        *("-m", "not slow or cluster"),
         "tests/product",
         "--ignore=tests/product/availability",
         "--ignore=tests/product/test_restore.py",

@@ -234,6 +234,7 @@ def test_zones_survive_value_changes_and_uninstall(home: Path, kubectl: Command,
     here.ok("delete", *kept, "--timeout=25s")
 
 
+@pytest.mark.slow
 def test_kustomization_installs_and_uninstalls(kubectl: Command) -> None:
     definitions, overlay = str(KUSTOMIZE / "default" / "definitions"), str(KUSTOMIZE / "everything")
     kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", definitions)

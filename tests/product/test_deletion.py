@@ -147,6 +147,8 @@ async def test_deleting_paged_zone_removes_all_pages(harness: Harness) -> None:
     assert harness.rcode("@", "SOA") == "REFUSED"
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 async def test_multipart_zone_shrinks_and_grows(harness: Harness) -> None:
     await harness.set_up()
     for _ in range(effort(1, full=2)):

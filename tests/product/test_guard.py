@@ -241,6 +241,8 @@ async def test_consecutive_deletions_count_as_one_change(harness: Harness) -> No
     harness.assert_answered(HOSTS)
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 async def test_blocked_change_stays_blocked_after_crash(own_product: Product) -> None:
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)

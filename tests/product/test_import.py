@@ -72,6 +72,8 @@ def test_migration_zone_is_served_unchanged(product: Product, kubectl: Command, 
     assert_survives(product, kubectl, MIGRATION / f"{domain}.zone")
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 @settings(
     max_examples=effort(3, full=50), deadline=None, phases=[Phase.generate], suppress_health_check=list(HealthCheck)
 )

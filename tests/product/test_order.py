@@ -19,6 +19,8 @@ OBJECTS = {
 ORDERS = list(permutations(OBJECTS))
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 @pytest.mark.parametrize("order", ORDERS, ids="-".join)
 @pytest.mark.parametrize("pace", ["in one go", "one after the other"])
 async def test_objects_are_programmed_in_any_apply_order(harness: Harness, order: tuple[str, ...], pace: str) -> None:

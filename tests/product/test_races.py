@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import random
 
+import pytest
+
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.errors import Forbidden, NotFound
 from tests.effort import effort
@@ -15,6 +17,8 @@ COUNT = effort(30, full=60)
 CLAIMS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(COUNT)]
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 async def test_zone_can_be_recreated_after_concurrent_deletions(harness: Harness) -> None:
     await harness.set_up(*CLAIMS[:20])
     for _ in range(3):
@@ -75,6 +79,8 @@ async def test_namespace_can_be_deleted_before_records_are_programmed(harness: H
     assert harness.rcode("@", "SOA") == "REFUSED"
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 async def test_concurrent_random_writes_converge_on_stored_record_sets(harness: Harness) -> None:
     await harness.set_up()
     rng = random.Random(1)

@@ -76,6 +76,7 @@ def damaged(path: Path, damage: Damage) -> ZoneData:
     return ZoneData(zone.origin, tuple(each for rrset in zone.rrsets if (each := damage(rrset)) is not None))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES.keys())
 @pytest.mark.parametrize("path", sorted(ZONES.glob("*.signed.test.zone")), ids=lambda path: path.name.split(".")[0])
 def test_damaged_zone_gives_parsable_responses(path: Path, damage: Damage) -> None:

@@ -205,6 +205,7 @@ def test_fuzz_matchers_agree_on_random_packets(loaded_pair: MatcherPair, packet:
     loaded_pair.assert_same_response(packet)
 
 
+@pytest.mark.slow
 @settings(deadline=None)
 @given(zone_strategy.zones, st.sampled_from(OPTS), st.booleans(), st.sampled_from([60, 200, 512, 1232, 65535]))
 def test_matchers_agree_on_random_zones(zone: ZoneData, opt: bytes, complete: bool, payload_bytes: int) -> None:
@@ -217,6 +218,7 @@ def test_matchers_agree_on_random_zones(zone: ZoneData, opt: bytes, complete: bo
             pair.assert_native_response(make_query(name, qtype, opt))
 
 
+@pytest.mark.slow
 @settings(deadline=None)
 @given(zone_strategy.zones, st.lists(zone_strategy.rrsets(), min_size=1, max_size=6))
 def test_matchers_agree_after_incremental_updates(zone: ZoneData, edits: list[RRset]) -> None:

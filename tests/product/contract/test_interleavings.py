@@ -159,10 +159,14 @@ def _run_machine(runs: int, steps: int, operations: int, *, derandomize: bool = 
     assert done[0] >= operations, done
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 def test_short_random_sequence_matches_model() -> None:
     _run_machine(1, 15, 20, derandomize=True)
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 @pytest.mark.parametrize("seed", range(2))
 def test_conflicts_revocations_and_class_removal_match_model(seed: int) -> None:
     machine = Interleavings()

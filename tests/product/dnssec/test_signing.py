@@ -6,6 +6,7 @@ from base64 import b64encode
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from cli.dnssec import read_bind_key
@@ -59,6 +60,8 @@ async def test_ds_follows_grants_rollover_and_disabling(product: Product, harnes
     assert not child.answer("@", "RRSIG")
 
 
+@pytest.mark.slow
+@pytest.mark.cluster
 async def test_disabling_without_a_parent_needs_confirmation(product: Product, harness: Harness) -> None:
     offline = ["127.0.0.1:9"]
     confirm = ("dnssec", "confirm-no-ds", f"{harness.namespace}/{ZONE}")

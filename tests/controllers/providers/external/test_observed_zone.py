@@ -134,6 +134,7 @@ async def test_lame_unreachable_and_stale_servers_have_distinct_reasons(tmp_path
             assert message == "1 of 3 servers answer with the records."
 
 
+@pytest.mark.slow
 async def test_record_set_deletion_follows_deletion_policy(tmp_path: Path) -> None:
     async with (
         run_reference_server("nsd", tmp_path / "nsd", {DOMAIN: zone_text(DOMAIN, RECORDS)}) as one,
