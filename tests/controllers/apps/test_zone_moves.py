@@ -128,8 +128,13 @@ async def test_rejected_zone_is_not_selected(harness: ProviderHarness) -> None:
     before = {each["metadata"]["uid"] for each in await harness.generated()}
     await harness.provider_zone("long", "eu.example.test", CLOSED)
     await harness.until_accepted("False", "long")
+
+    async def only_original_remains() -> bool:
+        # Until the controller sees the rejection, it can create a second RecordSet in the new Zone.
+        return {each["metadata"]["uid"] for each in await harness.generated()} == before
+
+    await harness.until(only_original_remains)
     await harness.until_records(SHORT)
-    assert {each["metadata"]["uid"] for each in await harness.generated()} == before
 
     async def status_shows_zone() -> bool:
         found = await harness.hostname("one", HOSTNAME)
