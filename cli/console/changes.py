@@ -7,7 +7,6 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from ipaddress import ip_address
 from typing import Final
 
 import typer
@@ -44,6 +43,7 @@ from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid,
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from zonemodel.records import BODY_FIELDS, RecordType
+from zonemodel.records.address import format_address
 from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text
 
 FIELD_MANAGER: Final = "dns-api-console"
@@ -320,7 +320,7 @@ async def withdrawals(request: Request) -> Page | Redirect:
 
 def _build_withdrawal(request: Request, zone: Manifest) -> Manifest:
     try:
-        address = str(ip_address(request.field("address")))
+        address = format_address(request.field("address"))
     except ValueError as error:
         raise InputError("address", "enter an IPv4 or IPv6 address, such as 192.0.2.5") from error
     labels = {ADDRESS_LABEL: address_label(address)}

@@ -6,7 +6,6 @@ import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from ipaddress import ip_address
 from typing import Any, Final, cast
 
 import dns.rdata
@@ -22,6 +21,7 @@ from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader, build_header, parse_parameters
 from zonemodel.name import APEX, MAX_LABEL_OCTETS, Fqdn, OwnerName, WireName
 from zonemodel.records import CORE_TYPES, RecordType
+from zonemodel.records.address import format_address
 from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
 
@@ -163,7 +163,7 @@ def _name_server_entry(wire: bytes, rrsets: Mapping[tuple[WireName, int], RRset]
     """Build a `nameServers` entry, including any in-zone addresses."""
     owner = WireName(wire.lower())
     packed = [each for rtype in (RecordType.A, RecordType.AAAA) for each in _rdatas(rrsets, owner, rtype)]
-    addresses = {"addresses": [str(ip_address(each)) for each in packed]} if packed else {}
+    addresses = {"addresses": [format_address(each) for each in packed]} if packed else {}
     return {"name": name_text(wire), **addresses}
 
 

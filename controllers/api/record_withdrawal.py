@@ -19,6 +19,7 @@ from controllers.api.zone import ProviderData
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import RecordType
+from zonemodel.records.address import format_address
 
 RECORD_WITHDRAWAL_WAIVERS: Final = ResourceRef(GROUP, VERSION, "recordwithdrawalwaivers", "RecordWithdrawalWaiver")
 DIGEST_PATTERN: Final = r"^sha256:[0-9a-f]{64}$"
@@ -267,6 +268,6 @@ def address_type(address: str) -> RecordType:
 def is_canonical_address(text: str) -> bool:
     """Return whether `text` is an IP address in canonical form (RFC 5952 for IPv6) without a scope ID."""
     try:
-        return "%" not in text and str(ip_address(text)) == text
+        return "%" not in text and format_address(text) == text
     except ValueError:
         return False

@@ -12,7 +12,7 @@ from pydantic import ValidationError
 
 from tests.zonemodel.test_name import NAMES
 from zonemodel.records import MODELS, RecordBodies, RecordType, encode_bodies
-from zonemodel.records.address import AAAABody, ABody
+from zonemodel.records.address import AAAABody, ABody, format_address
 from zonemodel.records.caa import CAABody, CAARecord
 from zonemodel.records.cname import CNAMEBody
 from zonemodel.records.mx import MXBody, MXRecord
@@ -24,6 +24,21 @@ def from_text(kind: str, text: str) -> bytes:
     wire = dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.from_text(kind), text).to_wire()
     assert wire is not None
     return wire
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("::ffff:c000:201", "::ffff:192.0.2.1"),
+        ("::FFFF:192.0.2.1", "::ffff:192.0.2.1"),
+        ("::ffff:0:0", "::ffff:0.0.0.0"),
+        ("::192.0.2.1", "::c000:201"),
+        ("2001:DB8:0:0::1", "2001:db8::1"),
+    ],
+)
+def test_address_text_does_not_depend_on_the_python_version(text: str, expected: str) -> None:
+    model = RecordType.AAAA.model
+    assert format_address(text) == model.normalize_text(text) == model.from_rdata(model.to_rdata(text)) == expected
 
 
 def test_type_codes_match_iana_registry() -> None:

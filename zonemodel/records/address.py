@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from ipaddress import IPv4Address, IPv6Address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Annotated, Any
 
 import pydantic
@@ -23,6 +23,18 @@ from zonemodel.records.model import (
     ToggleState,
     validate_list,
 )
+
+
+def format_address(value: str | bytes | IPv4Address | IPv6Address) -> str:
+    """Return the canonical text of an IP address (RFC 5952). Raises ValueError if it is invalid.
+
+    Use this instead of `str` for text that is stored or compared. Only newer Python versions end an IPv4-mapped
+    address in dotted decimal form (RFC 5952 section 5).
+    """
+    address = ip_address(value)
+    if isinstance(address, IPv6Address) and address.ipv4_mapped is not None and address.scope_id is None:
+        return f"::ffff:{address.ipv4_mapped}"
+    return str(address)
 
 
 class ABody(Model):
@@ -54,11 +66,11 @@ class _AddressModel(StringModel[BodyT]):
         return self.address_type(value).packed
 
     def from_rdata(self, rdata: bytes) -> str:
-        return str(self.address_type(rdata))
+        return format_address(self.address_type(rdata))
 
     def normalize_text(self, text: str) -> str:
         try:
-            return str(self.address_type(text.strip()))
+            return format_address(self.address_type(text.strip()))
         except ValueError:
             return text
 

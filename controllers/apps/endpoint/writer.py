@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from ipaddress import ip_address
 from typing import Any, Final
 
 import structlog
@@ -55,6 +54,7 @@ from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid, KubeError, NotFound, TooLarge
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectReference
+from zonemodel.records.address import format_address
 
 _log = structlog.get_logger(__name__)
 
@@ -205,7 +205,7 @@ class AddressRetirer:
 
 def _addresses(spec: RecordSetSpec) -> list[str]:
     found = [*(spec.a.addresses if spec.a is not None else ()), *(spec.aaaa.addresses if spec.aaaa is not None else ())]
-    return [str(ip_address(each)) for each in found]
+    return [format_address(each) for each in found]
 
 
 def _withdrawal_manifest(retired: RetiredAddress) -> dict[str, Any]:

@@ -6,7 +6,6 @@ import math
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from ipaddress import ip_address
 from typing import Any, Final, NamedTuple
 
 from controllers.api.endpoint import (
@@ -21,6 +20,7 @@ from controllers.api.endpoint import (
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, partition_hostnames
 from kube.objects import ObjectReference
 from zonemodel.name import validate_domain_name
+from zonemodel.records.address import format_address
 
 MAX_QUOTED_CHARS = 80
 
@@ -44,7 +44,7 @@ def parse_targets(addresses: Iterable[str], names: Iterable[str]) -> Targets:
     found = {TargetType.IP_ADDRESS: list[str](), TargetType.HOSTNAME: list[str]()}
     for address in addresses:
         try:
-            canonical = str(ip_address(address))
+            canonical = format_address(address)
         except ValueError:
             canonical = "%"
         if "%" in canonical:

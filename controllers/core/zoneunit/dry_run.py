@@ -10,7 +10,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from ipaddress import ip_address
 from typing import Any, Final
 
 from controllers.api.condition import (
@@ -56,6 +55,7 @@ from controllers.core.zoneunit.inputs import (
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import Fqdn, NameTree, relative_to
 from zonemodel.records import RecordType
+from zonemodel.records.address import format_address
 
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "unused-wildcard-probe"
@@ -186,7 +186,7 @@ def _release_status(
 
 def _addresses(item: UnitRecordSet) -> frozenset[str]:
     texts = item.a.addresses if item.a is not None else item.aaaa.addresses if item.aaaa is not None else ()
-    return frozenset(str(ip_address(text)) for text in texts)
+    return frozenset(format_address(text) for text in texts)
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 from kube.objects import ObjectKey
 from ownership.member import Member
 from zonemodel.records import RecordBodies, RecordType, body_field, record_values
+from zonemodel.records.address import format_address
 from zonemodel.records.caa import CAARecord
 from zonemodel.records.model import MAX_STRING_OCTETS, absolute_name
 from zonemodel.records.rdata import RdataModel
@@ -238,7 +239,7 @@ def _presentation_codec(record_type: RecordType) -> Route53Codec:
 _PRESENTATION_TYPES: Final = ("SRV", "PTR", "HTTPS", "SVCB", "DS", "TLSA", "SSHFP", "NAPTR", "SPF")
 CODECS: Final[Mapping[str, Route53Codec]] = {
     RecordType.A: Route53Codec(lambda _, address: str(IPv4Address(address)), IPv4Address),
-    RecordType.AAAA: Route53Codec(lambda _, address: str(IPv6Address(address)), IPv6Address),
+    RecordType.AAAA: Route53Codec(lambda _, address: format_address(IPv6Address(address)), IPv6Address),
     RecordType.TXT: Route53Codec(_format_txt, _parse_txt),
     RecordType.CNAME: Route53Codec(lambda _, name: f"{name}.", parse_name),
     RecordType.MX: Route53Codec(lambda _, mx: f"{mx.preference} {absolute_name(mx.exchange)}", _parse_mx),
@@ -336,12 +337,17 @@ def fingerprint(record: Route53Record) -> str:
     """Hash the normalized key and content of a record set."""
     match record.content:
         case RecordValues(ttl_s, values):
-            content = f"{ttl_s} {sorted(repr(value) for value in values)!r}"
+            content = f"{ttl_s} {sorted(map(_stable_repr, values))!r}"
         case Alias() as alias:
             content = repr(alias)
         case None:
             content = repr(sorted(record.raw.items(), key=lambda each: str(each[0])))
     return hashlib.sha256(f"{record.key!r} {content}".encode()).hexdigest()[:32]
+
+
+def _stable_repr(value: ParsedValue) -> str:
+    """Return a repr that is the same on every Python version."""
+    return f"IPv6Address({format_address(value)!r})" if isinstance(value, IPv6Address) else repr(value)
 
 
 def strip_id_prefix(text: str) -> str:

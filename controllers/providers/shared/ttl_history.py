@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from datetime import datetime
-from ipaddress import ip_address
 from typing import Annotated, Final, NamedTuple
 
 from pydantic import Field
 
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordType
+from zonemodel.records.address import format_address
 
 ANY_ADDRESS: Final = "*"
 BINDING_TYPES: Final = (RecordType.HTTPS, RecordType.SVCB)
@@ -36,7 +36,7 @@ def address_hints(record: str) -> list[str]:
     """Return the ipv4hint and ipv6hint addresses in the canonical text of an SVCB or HTTPS record."""
     params = re.findall(r' ([\w-]+)="((?:[^"\\]|\\.)*)"', record)
     hints = (each for key, value in params if key in ("ipv4hint", "ipv6hint") for each in value.split(","))
-    return [str(ip_address(each)) for each in hints if each]
+    return [format_address(each) for each in hints if each]
 
 
 class Expiry(NamedTuple):

@@ -247,7 +247,7 @@ async def test_unroutable_address_is_not_reported_as_timeout(monkeypatch: pytest
 
 @pytest.mark.parametrize(
     ("kind", "data"),
-    [("AAAA", "::ffff:c000:201"), ("AAAA", "::1:1"), ("AAAA", "2001:db8::1"), ("A", "192.0.2.1")],
+    [("AAAA", "::ffff:192.0.2.1"), ("AAAA", "::1:1"), ("AAAA", "2001:db8::1"), ("A", "192.0.2.1")],
 )
 def test_addresses_are_formatted_canonically(kind: str, data: str) -> None:
     rdata = dns.rdata.from_text("IN", kind, data)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
-from ipaddress import ip_address
 from typing import Final
 
 from pydantic import ValidationError
@@ -21,6 +20,7 @@ from controllers.providers.shared.ttl_history import (
 )
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec
 from zonemodel.records import encode_bodies
+from zonemodel.records.address import format_address
 from zonemodel.records.rdata import load_rdata
 
 TTL_HISTORY: Final = f"{GROUP}/ttl-history"
@@ -91,4 +91,4 @@ def record_addresses(record: HostedRecordSet) -> frozenset[str]:
     if record.type in BINDING_TYPES:
         return frozenset(address for _, address in binding_hints(record))
     texts = record.a.addresses if record.a is not None else record.aaaa.addresses if record.aaaa is not None else ()
-    return frozenset(str(ip_address(text)) for text in texts)
+    return frozenset(format_address(text) for text in texts)

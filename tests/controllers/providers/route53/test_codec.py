@@ -171,6 +171,7 @@ def test_fingerprint_ignores_order_and_formatting() -> None:
     [
         ("A", ["192.0.2.10", "192.0.2.9"], "37ab1b3e3381187829bc6a21d78ea070"),
         ("AAAA", ["2001:DB8:0::1"], "042d56495bf2f7560e77a479e5f6491b"),
+        ("AAAA", ["::ffff:c000:201"], "acc90ad8e44ad38d629f2525d87e2bb7"),
         ("TXT", ['"a" "b"', '"\\377"'], "2273aa0df63b4cdf49e00e24bc37078d"),
         ("CNAME", ["B.test."], "75f8cccace7d381f4a311a72a8128024"),
         ("MX", ["10 mx.test."], "2ce396acbbc47d6c7e3ad129b6fe9df5"),
