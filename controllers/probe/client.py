@@ -17,7 +17,6 @@ from functools import partial
 from typing import Any, Final, Protocol
 from weakref import WeakKeyDictionary
 
-import dns.asyncbackend
 import dns.asyncquery
 import dns.exception
 import dns.flags
@@ -31,6 +30,7 @@ from controllers.probe.address import Address
 from controllers.probe.answer import DEADLINE_EXCEEDED, MALFORMED, NO_ROUTE, TIMED_OUT, Answer, Question
 from controllers.runtime.metrics import PROVIDER_CALLS, SUCCESS_CODE
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
+from kube.udp import UdpSocket, open_udp_socket
 
 QUERIES_PER_S: Final = 48.0
 """Default rate per name server. The margin below 50 absorbs timer jitter."""
@@ -111,7 +111,6 @@ RESERVED_SOCKET_DIVISOR: Final = 4
 MAX_QUERIES_PER_ROUND: Final = 64
 """Limit on a round's in-flight queries, so that a zone with many slow servers cannot starve other zones."""
 MAX_INLINE_PARSE_OCTETS: Final = 4096
-_BACKEND: Final[Any] = dns.asyncbackend.get_backend("asyncio")
 _PARSER_POOL: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="dns-answer")
 """Large responses are parsed off the event loop: a crafted 64 KiB message costs 100 times as much as a normal one."""
 _NO_ROUTE_ERRNOS: Final = frozenset(
@@ -227,36 +226,30 @@ class NetworkDnsClient:
             return await _parse_response(wire, query)
 
 
-class _DatagramSocket(Protocol):
-    """The subset of dnspython's datagram socket interface that queries use."""
-
-    family: int
-
-    async def sendto(self, what: bytes, destination: tuple[str, int], timeout: float | None) -> int: ...
-
-    async def recvfrom(self, size: int, timeout: float | None) -> tuple[bytes, tuple[str, int]]: ...
-
-
 class _SizeLimitedSocket:
-    """A socket that discards datagrams far above the advertised EDNS size, because they are expensive to parse."""
+    """An adapter to dnspython's socket interface.
 
-    def __init__(self, inner: _DatagramSocket) -> None:
+    It discards datagrams far above the advertised EDNS size, because they are expensive to parse.
+    """
+
+    def __init__(self, inner: UdpSocket, family: int) -> None:
         self._inner = inner
-        self.family = inner.family
+        self.family = family
 
     async def sendto(self, what: bytes, destination: tuple[str, int], timeout: float | None) -> int:
-        return await self._inner.sendto(what, destination, timeout)
+        self._inner.send(what, destination)
+        return len(what)
 
     async def recvfrom(self, size: int, timeout: float | None) -> tuple[bytes, tuple[str, int]]:
-        data, source = await self._inner.recvfrom(size, timeout)
+        data, source = await self._inner.receive()
         return (data if len(data) <= MAX_INLINE_PARSE_OCTETS else b""), source
 
 
 @asynccontextmanager
 async def _open_udp_socket(server: Address) -> AsyncIterator[Any]:  # dns.asyncquery has no public socket type
     family = socket.AF_INET6 if ":" in server.host else socket.AF_INET
-    async with await _BACKEND.make_socket(family, socket.SOCK_DGRAM) as inner:
-        yield _SizeLimitedSocket(inner)
+    async with open_udp_socket(family=family) as inner:
+        yield _SizeLimitedSocket(inner, family)
 
 
 async def _query_tcp(server: Address, query: bytes) -> bytes:

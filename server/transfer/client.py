@@ -15,6 +15,7 @@ from typing import Final
 import dns.rcode
 import structlog
 
+from kube.udp import open_udp_socket
 from server.protocol.address import Address
 from server.protocol.keyring import KeyStore
 from server.protocol.presentation import format_name
@@ -63,33 +64,17 @@ def build_request(opcode: int, apex: WireName, qtype: int) -> bytes:
     return header + apex + qtype.to_bytes(2, "big") + _CLASS_IN
 
 
-class _UdpClientProtocol(asyncio.DatagramProtocol):
-    def __init__(self) -> None:
-        self.received: asyncio.Queue[bytes | OSError] = asyncio.Queue()
-
-    def datagram_received(self, data: bytes, addr: object) -> None:
-        self.received.put_nowait(data)
-
-    def error_received(self, exc: Exception) -> None:
-        self.received.put_nowait(exc if isinstance(exc, OSError) else OSError(str(exc)))
-
-
 async def exchange_datagram(message: bytes, peer: Address, source: tuple[str, int] | None, timeout_s: float) -> bytes:
     """Send a message over UDP and return the first response with its ID. Raises OSError or TimeoutError."""
-    transport, protocol = await asyncio.get_running_loop().create_datagram_endpoint(
-        _UdpClientProtocol, local_addr=source, remote_addr=(peer.host, peer.port)
-    )
-    try:
-        transport.sendto(message)
-        async with asyncio.timeout(timeout_s):
-            while True:
-                received = await protocol.received.get()
-                if isinstance(received, OSError):
-                    raise received
-                if received[:2] == message[:2] and len(received) >= 12 and received[2] & 0x80:
-                    return received
-    finally:
-        transport.close()
+    async with (
+        open_udp_socket(local_addr=source, remote_addr=(peer.host, peer.port)) as udp,
+        asyncio.timeout(timeout_s),
+    ):
+        udp.send(message)
+        while True:
+            received, _ = await udp.receive()
+            if received[:2] == message[:2] and len(received) >= 12 and received[2] & 0x80:
+                return received
 
 
 class SequenceError(ValueError):

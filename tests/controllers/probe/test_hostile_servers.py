@@ -246,7 +246,7 @@ async def test_new_round_uses_reserved_sockets(monkeypatch: pytest.MonkeyPatch) 
 
 async def test_query_can_be_cancelled_at_every_step() -> None:
     async with hostile(respond_with_address) as (server, _):
-        for steps in range(5, 30):
+        for steps in range(1, 30):
             task = asyncio.create_task(NetworkDnsClient().query(server, Question("www.shop.test", A), 60.0))
             for _step in range(steps):
                 await asyncio.sleep(0)
