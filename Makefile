@@ -6,11 +6,16 @@ SHELL := /bin/bash
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
+# The tests run on the Python version of the images. Set TEST_ENV=.venv to run them on $(PYTHON) instead.
+IMAGE_ENV := $(VENV)/image-python
+TEST_ENV ?= $(IMAGE_ENV)
+TEST_PYTHON := $(TEST_ENV)/bin/python
 # Use at most four workers, to leave CPU for the processes that tests start.
-PYTEST := $(BIN)/python -m pytest -q -n auto --maxprocesses=4 --dist worksteal
+PYTEST := $(TEST_PYTHON) -m pytest -q -n auto --maxprocesses=4 --dist worksteal
 CRATES := server/native bench/generator
 UV := $(BIN)/uv
-INSTALL := $(UV) pip install --quiet --python $(BIN)/python --constraints constraints.txt --build-constraints constraints.txt
+PIP_INSTALL := $(UV) pip install --quiet --constraints constraints.txt --build-constraints constraints.txt
+INSTALL := $(PIP_INSTALL) --python $(BIN)/python
 LOCK := $(UV) pip compile --quiet pyproject.toml --all-extras --group build --group sbom --universal --python-version 3.11 \
 	--no-annotate --custom-compile-command 'make lock' --output-file constraints.txt
 # Empty without a working toolchain: rustup puts a cargo on PATH even when it has none.
@@ -32,13 +37,15 @@ unexport PYTHONDONTWRITEBYTECODE
 help: ## List the available targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
-setup: $(PRODUCT) $(SYSTEM) tools ## Install everything that development needs, including system packages
+# The downloads run while cargo builds the extension. $(DEV) comes first, because uv locks .venv during that build.
+setup: $(DEV) ## Install everything that development needs, including system packages
+	@$(MAKE) --no-print-directory --silent --jobs=3 $(PRODUCT) $(SYSTEM) tools $(filter $(IMAGE_ENV)/%,$(TEST_ENV)/.ready)
 	@if [[ -n "$(CARGO_VERSION)" ]] && ! $(HAS_NATIVE); then rm $(PRODUCT); \
 		echo "error: The Rust extension failed to build. For details, run: cargo build --locked --manifest-path server/native/Cargo.toml" >&2; \
 		exit 1; fi
 
 tools: $(DEV) ## Install kubectl, helm, a control plane and actionlint; binaries in DNS_API_TOOLS take precedence
-	@$(BIN)/python tools/conda_tools.py
+	@$(BIN)/python tools/conda_tools.py $(BIN) $(TEST_ENV)/bin
 
 $(UV): constraints.txt
 	@echo "==> Python environment in $(VENV)"
@@ -55,6 +62,16 @@ $(PRODUCT): pyproject.toml $(UV) $(NATIVE_SOURCES)
 $(DEV): pyproject.toml $(UV)
 	@echo "==> development packages"
 	@$(INSTALL) --requirements pyproject.toml --extra dev
+	@touch $@
+
+$(IMAGE_ENV)/.python: tools/conda_tools.py | tools
+	@$(BIN)/python tools/conda_tools.py --python $(IMAGE_ENV)
+	@touch $@
+
+# CARGO=false skips a second Rust build: the extension in the checkout uses the stable ABI.
+$(IMAGE_ENV)/.ready: pyproject.toml constraints.txt $(IMAGE_ENV)/.python | $(PRODUCT)
+	@echo "==> test packages in $(IMAGE_ENV)"
+	@CARGO=false $(PIP_INSTALL) --python $(IMAGE_ENV)/bin/python --editable '.[test]'
 	@touch $@
 
 $(SYSTEM): docs/system-packages.txt | $(UV)
@@ -74,15 +91,15 @@ run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
 		"      To build it, install Rust $$(sed -n 's/^rust-version = "\(.*\)"/\1/p' server/native/Cargo.toml) or later and a C linker, then run: make --always-make run"
 	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) -f examples/hosted
 
-test: setup ## Run the fast tests
+test: setup ## Run the fast tests, or those in TESTS
 	@echo "==> tests"
-	@$(PYTEST)
+	@$(PYTEST) $(TESTS)
 
 # Every worker collects its own tests, so pass only the files that contain slow ones.
 SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
 # Many slow tests wait for a lease or a TTL, so four workers are faster than two even on two cores.
 SLOW_WORKERS ?= 4
-PYTEST_SLOW = $(BIN)/python -m pytest -q --timeout=900 --durations=15 $(SLOW_FILES)
+PYTEST_SLOW = $(TEST_PYTHON) -m pytest -q --timeout=900 --durations=15 $(SLOW_FILES)
 
 test-slow: setup ## Run the slow tests and a short fuzz run (some need real zones in DNS_API_DATA)
 	@echo "==> slow tests"
@@ -90,17 +107,17 @@ test-slow: setup ## Run the slow tests and a short fuzz run (some need real zone
 
 test-endurance: setup ## Run every test with full iteration counts, including the endurance tests
 	@echo "==> endurance tests"
-	@DNS_API_ENDURANCE=1 $(BIN)/python -m pytest -q -m '' --timeout=900 --durations=15
+	@DNS_API_ENDURANCE=1 $(TEST_PYTHON) -m pytest -q -m '' --timeout=900 --durations=15
 
 fuzz: setup ## Fuzz the name server with full iteration counts
 	@echo "==> fuzz"
 	@DNS_API_ENDURANCE=1 $(PYTEST_SLOW) -m 'slow and not endurance' -k fuzz -n 2
 
 test-kube: setup ## Run the tests against a real kube-apiserver and etcd
-	@$(BIN)/python -m tests.cluster
+	@$(TEST_PYTHON) -m tests.cluster
 
 test-kube-short: setup ## Run a subset of test-kube that takes a few minutes
-	@$(BIN)/python -m tests.cluster --short
+	@$(TEST_PYTHON) -m tests.cluster --short
 
 # These modules start no name server or select its data plane, so DNS_API_PURE_PYTHON has no effect on them.
 PLANE_INDEPENDENT := test_broken_dnssec test_fuzz test_guided_fuzz test_native_bulk test_native_matcher test_native_parsers \
@@ -124,22 +141,9 @@ test-interop: setup ## Run the acceptance checks against third-party programs, o
 docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
 	@$(BIN)/python -m mkdocs build --strict
 
-.PHONY: test-images test-py313
+.PHONY: test-images
 test-images: tools ## Build both images with buildah and run their entry points (needs root)
 	@tools/test-images $(BIN)/python
-
-# CARGO=false skips a second Rust build: the extension in the checkout uses the stable ABI.
-PY313 := $(VENV)/py313
-$(PY313)/.ready: pyproject.toml constraints.txt | tools
-	@echo "==> Python 3.13 environment in $(PY313)"
-	@$(VENV)/bin/python -c 'import asyncio, tools.conda_tools as t; asyncio.run(t.download(["python 3.13.* *_cp313"], "$(abspath $(PY313))"))'
-	@CARGO=false $(UV) pip install --quiet --python $(PY313)/bin/python --constraints constraints.txt \
-		--build-constraints constraints.txt --editable '.[test]'
-	@touch $@
-
-test-py313: setup $(PY313)/.ready ## Run the fast tests, or those in TESTS, on the Python version of the images
-	@$(PY313)/bin/python tools/conda_tools.py
-	@$(subst $(BIN),$(PY313)/bin,$(PYTEST)) $(TESTS)
 
 lint: setup ## Check style, types and import layers
 	@echo "==> ruff"

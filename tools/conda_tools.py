@@ -1,12 +1,13 @@
 """Install the pinned Kubernetes and lint binaries from conda-forge: `make tools`.
 
-The packages go to `.tools` in the checkout. Their binaries are linked into the virtual environment, where tests and
+The packages go to `.tools` in the checkout. Their binaries are linked into each Python environment, where tests and
 benchmarks look for them. To use other builds, set `DNS_API_TOOLS` to a directory: each binary in it replaces the
 pinned binary of the same name.
 """
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import os
 import sys
@@ -24,6 +25,8 @@ PACKAGES: Final = {
     "kubectl": "kubernetes-client==1.34.3",
 }
 """The conda-forge package that provides each binary."""
+PYTHON: Final = "python ==3.13.16 *_cp313"
+"""The interpreter for the tests. Its minor version must match BASE_IMAGE in the Dockerfile."""
 
 
 async def download(specs: Sequence[str], prefix: Path) -> None:
@@ -34,6 +37,15 @@ async def download(specs: Sequence[str], prefix: Path) -> None:
     await rattler.install(records, prefix, show_progress=False)
 
 
+def download_or_exit(specs: Sequence[str], prefix: Path, alternative: str) -> None:
+    """Call `download` with a progress message. On failure, exit with an error that suggests `alternative`."""
+    print(f"==> conda-forge packages in {prefix.name}: {' '.join(specs)}", flush=True)
+    try:
+        asyncio.run(download(specs, prefix))
+    except Exception as error:  # noqa: BLE001 - rattler's exceptions have no common base class
+        sys.exit(f"error: Cannot install from conda-forge: {error}\n{alternative}")
+
+
 def install(prefix: Path, bin_dir: Path, override_dir: Path | None) -> None:
     """Link every binary into `bin_dir`, downloading those that are neither overridden nor up to date."""
     overrides = {name: override_dir / name for name in PACKAGES if override_dir and (override_dir / name).is_file()}
@@ -41,11 +53,8 @@ def install(prefix: Path, bin_dir: Path, override_dir: Path | None) -> None:
         sys.exit(f"error: DNS_API_TOOLS={override_dir} contains none of {', '.join(PACKAGES)}. Correct or unset it.")
     specs = sorted({spec for name, spec in PACKAGES.items() if name not in overrides})
     if not all(any(prefix.glob(f"conda-meta/{spec.replace('==', '-')}-*.json")) for spec in specs):
-        print(f"==> conda-forge packages in {prefix.name}: {' '.join(specs)}", flush=True)
-        try:
-            asyncio.run(download(specs, prefix))
-        except Exception as error:  # noqa: BLE001 - rattler's exceptions have no common base class
-            sys.exit(f"error: Cannot install from conda-forge: {error}\nTo use your own binaries, set DNS_API_TOOLS.")
+        download_or_exit(specs, prefix, "To use your own binaries, set DNS_API_TOOLS.")
+    bin_dir.mkdir(parents=True, exist_ok=True)
     for name in PACKAGES:
         link, target = bin_dir / name, overrides.get(name, prefix / "bin" / name).resolve()
         if link.resolve() != target:
@@ -53,6 +62,17 @@ def install(prefix: Path, bin_dir: Path, override_dir: Path | None) -> None:
             link.symlink_to(target)
 
 
-if __name__ == "__main__":
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("bin_dirs", nargs="*", type=Path, help="Directories to link the binaries into.")
+    parser.add_argument("--python", type=Path, metavar="PREFIX", help="Install the tests' interpreter there.")
+    args = parser.parse_args()
+    if args.python:
+        download_or_exit([PYTHON], args.python.absolute(), "To test with your own Python, set TEST_ENV=.venv.")
     override = os.environ.get("DNS_API_TOOLS")
-    install(PREFIX, Path(sys.prefix) / "bin", Path(override).expanduser() if override else None)
+    for bin_dir in args.bin_dirs:
+        install(PREFIX, bin_dir, Path(override).expanduser() if override else None)
+
+
+if __name__ == "__main__":
+    main()

@@ -20,14 +20,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.13"] # the oldest supported version and the one in the images
+        test-env: [.venv, .venv/image-python] # the oldest supported Python version and the one in the images
+    env:
+      TEST_ENV: ${{ matrix.test-env }}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.11"
       - name: Allow unprivileged user namespaces, which tools/with-netns needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run

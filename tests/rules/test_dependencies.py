@@ -21,7 +21,7 @@ EXTRAS = {
     "standalone": CLOUD,
     "tests": (*CLOUD, "dnstap", "tracing", "test"),
     "bench": CLOUD,
-    "tools": (*CLOUD, "dev"),
+    "tools": (*CLOUD, "test"),
 }
 OURS = {*PACKAGES, "tests", "bench", "tools"}
 # Transitive dependencies that are part of a declared library's public API.

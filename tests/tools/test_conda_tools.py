@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from unittest.mock import AsyncMock
 
 import pytest
 
 from tools import conda_tools
+from tools.process import ROOT
 
 
 @pytest.fixture
@@ -42,3 +44,8 @@ def test_changed_pin_needs_a_download(prefix: Path, tmp_path: Path, monkeypatch:
     monkeypatch.setitem(conda_tools.PACKAGES, "etcd", "etcd==99")
     with pytest.raises(SystemExit, match="conda-forge: offline"):
         conda_tools.install(prefix, tmp_path, None)
+
+
+def test_pinned_python_matches_the_images() -> None:
+    (version,) = re.findall(r"^ARG BASE_IMAGE=\S+/python:(\d+\.\d+)-", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
+    assert conda_tools.PYTHON.startswith(f"python =={version}.")
