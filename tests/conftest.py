@@ -1,19 +1,22 @@
-"""Settings for the whole test suite: the Hypothesis profile, workers, logging and the garbage collector."""
+"""Settings for the whole test suite: the Hypothesis profile, temporary files, workers, the event loop and logging."""
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import multiprocessing.forkserver
 import os
 import ssl
+import tempfile
 import uuid
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
 import pytest
 import structlog
+import uvloop
 from hypothesis import HealthCheck, settings
 
 from tests.effort import effort
@@ -30,6 +33,24 @@ settings.load_profile("dns-api")
 
 # Neither the tests nor the processes that they start may query the host's resolvers.
 os.environ["DNS_API_RESOLV_CONF"] = os.devnull
+
+
+MEMORY_FILE_SYSTEM = "/dev/shm"
+MIN_FREE_BYTES = 4 * 2**30
+
+
+def pytest_configure() -> None:
+    """Keep temporary files in memory unless TMPDIR is set, because the API servers sync every write to disk."""
+    if "TMPDIR" in os.environ or not os.access(MEMORY_FILE_SYSTEM, os.W_OK):
+        return
+    stats = os.statvfs(MEMORY_FILE_SYSTEM)
+    if stats.f_bavail * stats.f_frsize >= MIN_FREE_BYTES and not stats.f_flag & os.ST_NOEXEC:
+        os.environ["TMPDIR"] = tempfile.tempdir = MEMORY_FILE_SYSTEM
+
+
+def pytest_asyncio_loop_factories() -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:
+    """Run asynchronous tests on the event loop that the product uses."""
+    return {"uvloop": uvloop.new_event_loop}
 
 
 @pytest.hookimpl(optionalhook=True)
