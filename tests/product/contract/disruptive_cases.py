@@ -6,11 +6,13 @@ from typing import Any
 
 from controllers.api.group import ENDPOINT_SLICES, PROVIDERS
 from controllers.manifests import manifests
+from kube.errors import Invalid
 from standalone.up.config import SERVER_SERVICE, SYSTEM_NAMESPACE
 from tests.product.claim import PROVIDER, zone, zone_class
 from tests.product.contract.fake_provider import IDENTITY
 from tests.product.contract.reason_case import WWW, reason_case
 from tests.product.harness import Harness
+from tests.server.async_server import wait_until
 
 
 async def hosted_provider_is_gone(harness: Harness) -> None:
@@ -25,7 +27,15 @@ async def hosted_provider_declares_an_identity(harness: Harness) -> None:
     await harness.client.apply(PROVIDERS, provider, manager="dns-api-up", force=True)
     named = zone_class()
     named["spec"]["identityRef"] = {"name": "account"}
-    await harness.apply(named)
+
+    async def is_admitted() -> bool:
+        try:
+            await harness.apply(named)
+        except Invalid:
+            return False
+        return True
+
+    await wait_until(is_admitted, "the webhook's cache has the changed Provider")
 
 
 async def provider_is_back(harness: Harness) -> None:
