@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from typing import Any
 
 import pytest
+import uvloop
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECONCILE_REQUEST
 from controllers.manager import Manager, ManagerConfig
@@ -71,6 +72,15 @@ class Harness:
 
     def get(self, manifest: Object) -> Object | None:
         return self._run(self._get(manifest))
+
+    def get_all(self, manifests: Sequence[Object]) -> list[Object | None]:
+        """Return the result of `get` for each manifest, with one request per kind."""
+        found = {
+            (kind, *key_of(obj).values()): obj
+            for kind in {each["kind"] for each in manifests}
+            for obj in self.list_objects(REFS[kind])
+        }
+        return [found.get((each["kind"], *key_of(each).values())) for each in manifests]
 
     def list_objects(self, ref: ResourceRef) -> list[Object]:
         return list(self._run(self._client.list(ref)).items)
@@ -234,7 +244,7 @@ def start_harness(folder: Path) -> Iterator[Harness]:
     """Run the installation, with its namespaces and shared ZoneClasses."""
     with (
         pytest.MonkeyPatch.context() as patch,
-        asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner,
+        asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner,
     ):
         harness, stack = Harness(runner), AsyncExitStack()
         patch.setattr("controllers.runtime.controller.WorkQueue", harness._new_queue)

@@ -91,7 +91,7 @@ class Scenario:
     def _converge(self, manifests: tuple[Object, ...], is_done: Callable[[Object | None], bool]) -> None:
         objects: list[Object | None] = []
         for _ in self.harness.poll(lambda: [each and (key_of(each), each.get("status")) for each in objects]):
-            objects[:] = [obj for obj in map(self.harness.get, manifests) if not is_done(obj)]
+            objects[:] = [obj for obj in self.harness.get_all(manifests) if not is_done(obj)]
             if not objects:
                 return
             if sum(self.driver.apply_manual_changes(each) for each in objects if each):

@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import subprocess
-import sys
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
@@ -17,10 +15,11 @@ import pytest
 from controllers.api.group import CONFIRM_CHANGE, CORE_FINALIZER, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.config import connect
 from kube.errors import Invalid
+from tests.cli.command import Cli
 from tests.product.claim import ZONE, ZONE_CLASS, Claim, claim, zone, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness, Object, condition, is_programmed
-from tests.product.product import ROOT, Product
+from tests.product.product import Product
 
 HOSTS = [claim(f"host-{number}", "A", f"192.0.2.{number}") for number in range(1, 21)]
 MOVED = [claim(each.owner, "A", f"198.51.100.{number}") for number, each in enumerate(HOSTS, 1)]
@@ -269,13 +268,10 @@ async def test_plan_reports_blocked_change_and_confirmation_hash(harness: Harnes
     args = ["plan", "-f", "-", "--force", "-n", harness.namespace, "--kubeconfig", str(product.kubeconfig)]
 
     async def plan(*more: str) -> str:
-        command = [sys.executable, "-m", "cli.main", *args, *more]
         text = "\n---\n".join(json.dumps(each) for each in manifests)
-        done = await asyncio.to_thread(
-            subprocess.run, command, cwd=ROOT, input=text, capture_output=True, text=True, check=False
-        )
-        assert done.returncode == 2, done
-        return str(done.stdout)
+        done = await asyncio.to_thread(Cli({}).run, *args, *more, stdin=text)
+        assert done.code == 2, done
+        return done.stdout
 
     (planned,) = json.loads(await plan("-o", "json"))["zones"]
     assert {each["effect"] for each in planned["recordSets"]} == {"none"}

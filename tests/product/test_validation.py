@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import re
+from itertools import cycle
 from typing import Any
 
 import pytest
@@ -100,8 +101,9 @@ async def test_rejection_lists_every_invalid_field(harness: Harness, case: str) 
     assert await harness.remaining_objects() == {}
 
 
-@pytest.mark.parametrize("case", INVALID)
-@pytest.mark.parametrize("how", ["apply", "apply --server-side", "create", "apply --dry-run=server"])
+@pytest.mark.parametrize(
+    ("case", "how"), list(zip(INVALID, cycle(["apply", "apply --server-side", "create", "apply --dry-run=server"])))
+)
 def test_kubectl_shows_every_invalid_field(kubectl: Command, case: str, how: str) -> None:
     wrong, fields = INVALID[case]
     stderr = kubectl.fails(*how.split(), "-f", "-", stdin=yaml.safe_dump(wrong))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import select
 import socket
-import subprocess
 import sys
 import time
 import urllib.request
@@ -23,6 +22,7 @@ from typer.testing import CliRunner
 from cli.main import build_app
 from server.config import Address
 from server.listening.sockets import wildcard_addresses
+from tests.cli.command import run_process
 from tests.server.certificate import NAME, client_context, write_certificate
 from tests.server.client import DnsClient
 from tests.server.edns import COOKIE, KEEPALIVE, NSID, exchange_options
@@ -145,6 +145,10 @@ def test_chaos_options_hide_version_and_identity(tmp_path: Path) -> None:
         (["--rate-limit", "-1"], "--rate-limit"),
         (["--udp-payload", "100"], "--udp-payload"),
         (["--listen", "localhost"], "--listen"),
+        *(
+            (["--listen", text], "HOST:PORT")
+            for text in ("127.0.0.1", "127.0.0.1:x", "127.0.0.1:70000", ":x", ":70000")
+        ),
         (["--listen", "::1:53"], "or :PORT for all addresses, got '::1:53'"),
         (["--listen", "[]:53"], "or :PORT for all addresses, got '[]:53'"),
         (["--http", ":65536"], "or :PORT for all addresses, got ':65536'"),
@@ -170,9 +174,8 @@ def test_invalid_options_are_usage_errors(
     ],
 )
 def test_unreadable_file_fails_startup_without_traceback(options: list[str], expected_error: str) -> None:
-    command = [sys.executable, "-m", "cli.main", "server", "--listen", "127.0.0.1:0", *options]
-    command += ["--zonefile", str(ZONES / "ent.test.zone")]
-    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
-    assert result.returncode == 1
+    arguments = ["--listen", "127.0.0.1:0", "--zonefile", str(ZONES / "ent.test.zone"), *options]
+    result = run_process("server", *arguments, environment={})
+    assert result.code == 1
     assert expected_error in result.stderr
     assert "Traceback" not in result.stderr

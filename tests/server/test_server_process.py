@@ -21,6 +21,7 @@ import pytest
 
 from server.config import Address, Limits, ServerConfig, ZoneFile
 from server.listening.sockets import ListenError
+from tests.cli.command import Result, run_process
 from tests.server.async_server import ANY_PORT, query_rdata, query_server, run_server, wait_until
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.process import ROOT, ServerProcess, run_server_process
@@ -136,15 +137,8 @@ def test_shutdown_signal_answers_pending_queries(number: signal.Signals, tmp_pat
         assert server.process.wait(30) == 0
 
 
-def run_command(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "cli.main", "server", *arguments],
-        cwd=ROOT,
-        capture_output=True,
-        text=True,
-        timeout=30,
-        check=False,
-    )
+def run_command(*arguments: str) -> Result:
+    return run_process("server", *arguments, environment={})
 
 
 @pytest.mark.parametrize("kind", [socket.SOCK_DGRAM, socket.SOCK_STREAM])
@@ -157,7 +151,7 @@ def test_port_in_use_error_names_port_and_fix(kind: socket.SocketKind, tmp_path:
             occupied.listen()
         port = occupied.getsockname()[1]
         result = run_command("--listen", f"127.0.0.1:{port}", "--zonefile", str(file))
-    assert result.returncode == 1
+    assert result.code == 1
     assert f"cannot listen on 127.0.0.1:{port}" in result.stderr
     assert "sport = :" in result.stderr
     assert "Traceback" not in result.stderr
@@ -167,7 +161,7 @@ def test_invalid_zone_file_fails_startup_with_line_number(tmp_path: Path) -> Non
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("nonsense"))
     result = run_command("--listen", "127.0.0.1:0", "--zonefile", str(file))
-    assert result.returncode == 1
+    assert result.code == 1
     assert f"{file}:4" in result.stderr
     assert "Traceback" not in result.stderr
 
@@ -176,15 +170,8 @@ def test_cname_conflict_fails_startup_with_rfc_reference(tmp_path: Path) -> None
     file = tmp_path / "shop.zone"
     file.write_text(zone_text("192.0.2.1") + "www.shop.example. IN CNAME elsewhere.example.\n")
     result = run_command("--listen", "127.0.0.1:0", "--zonefile", str(file))
-    assert result.returncode == 1
+    assert result.code == 1
     assert "RFC 2181 section 10.1" in result.stderr
-
-
-@pytest.mark.parametrize("text", ["127.0.0.1", "127.0.0.1:x", "127.0.0.1:70000", ":x", ":70000"])
-def test_invalid_listen_address_is_usage_error(text: str) -> None:
-    result = run_command("--listen", text)
-    assert result.returncode == 2
-    assert "HOST:PORT" in result.stderr
 
 
 async def test_hostname_is_rejected_as_listen_address() -> None:
@@ -231,7 +218,7 @@ async def test_tcp_per_client_limit_and_idle_timeout_are_enforced(tmp_path: Path
     async with run_server(ServerConfig((ANY_PORT,), limits=limits)) as server:
         opened = [await asyncio.open_connection("127.0.0.1", server.ports[0]) for _ in range(5)]
         await wait_until(lambda: server.counters.tcp_refused == 2, "two connections refused")
-        assert server.counters.tcp_open == 3
+        await wait_until(lambda: server.counters.tcp_open == 3, "only the refused connections closed")
         await wait_until(lambda: server.counters.tcp_open == 0, "idle connections closed")
         for reader, writer in opened:
             with contextlib.suppress(ConnectionResetError):

@@ -96,7 +96,6 @@ async def user(served_zone: str, page: Page, url: str, up: Up, namespace: str) -
     return User(page, up.dns, served_zone)
 
 
-@pytest.mark.slow
 async def test_first_zone_and_api_outage(page: Page, tmp_path: Path) -> None:
     product = Product(tmp_path)
     user = User(page, (product.dns.host, product.dns.port), "home.example")

@@ -160,7 +160,7 @@ class Harness:
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 while (found := await predicate()) is None:  # noqa: ASYNC110 - polls the API server
-                    await asyncio.sleep(0.01)
+                    await asyncio.sleep(0.025)
                 return found
         except TimeoutError:
             raise AssertionError(describe_failure()) from None
