@@ -13,7 +13,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
@@ -72,6 +73,8 @@ SHORT: Final[Mapping[str, tuple[str, ...]]] = {
 }
 SHORT_RBAC: Final = (*RBAC, "-k", "every_request_is_authorized")
 
+_processes: list[subprocess.Popen[str]] = []
+
 
 def main() -> int:
     """Run the suites. A missing control plane is a failure."""
@@ -96,13 +99,25 @@ def _run(programs: Path, arguments: list[str]) -> int:
         if arguments and not is_short:
             return _pytest("selected tests", arguments, environment, programs)
         suites, rbac = (SHORT, SHORT_RBAC) if is_short else (SUITES, RBAC)
-        codes = [_pytest(name, list(args), environment, programs) for name, args in suites.items()]
+        # The serial suites mostly wait, so a full run overlaps them with the others.
+        with ThreadPoolExecutor(1) as first, ThreadPoolExecutor(1) as second:
+            runs = [
+                (first if is_short or "-n" in args else second).submit(_pytest, name, args, environment, programs)
+                for name, args in suites.items()
+            ]
+            try:
+                codes = [each.result() for each in runs]
+            finally:
+                for run in runs:
+                    run.cancel()
+                for process in _processes:
+                    process.send_signal(signal.SIGINT)
         audit_environment = environment | {"DNS_API_KUBE_AUDIT_OF_ALL": audit}
-        codes.append(_pytest("RBAC", list(rbac), audit_environment, programs))
+        codes.append(_pytest("RBAC", rbac, audit_environment, programs))
     return int(any(codes))  # A run that a signal killed has a negative code.
 
 
-def _pytest(name: str, args: list[str], environment: Mapping[str, str], programs: Path) -> int:
+def _pytest(name: str, args: Sequence[str], environment: Mapping[str, str], programs: Path) -> int:
     began = time.monotonic()
     print(f"==> {name}", flush=True)
     with ExitStack() as stack:
@@ -113,7 +128,11 @@ def _pytest(name: str, args: list[str], environment: Mapping[str, str], programs
             own |= {"DNS_API_KUBE_URL": plane.url, "DNS_API_KUBE_TOKEN": plane.token}
             own["KUBE_TARGET"] = str(plane.kubeconfig)
         command = [sys.executable, "-m", "pytest", "-q", "--timeout", "600", *args]
-        code = subprocess.run(command, cwd=ROOT, env=own, check=False).returncode
+        with subprocess.Popen(command, cwd=ROOT, env=own, stdout=subprocess.PIPE, text=True) as process:
+            _processes.append(process)
+            for line in process.stdout or ():
+                print(f"[{name}] {line}", end="", flush=True)
+        code = process.returncode
     print(f"==> {name}: {'passed' if code == 0 else 'FAILED'} after {time.monotonic() - began:.0f} s", flush=True)
     return code
 

@@ -11,7 +11,6 @@ from contextlib import AbstractContextManager, AsyncExitStack, contextmanager
 from dataclasses import replace
 from typing import Any
 
-import dns.asyncquery
 import dns.flags
 import dns.message
 import dns.name
@@ -47,6 +46,7 @@ from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.fake.zone import HostedZone
 from tests.product import claim
 from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S, run_server
+from tests.server.client import query_udp
 
 Object = dict[str, Any]
 RRset = set[tuple[int, str]]
@@ -296,7 +296,7 @@ class NameServerDriver(Driver):
 
     def query(self, name: str, rdtype: str) -> dns.message.Message:
         query = dns.message.make_query(name, rdtype, flags=0, use_edns=0)
-        return self._run(dns.asyncquery.udp(query, "127.0.0.1", WAIT_TIMEOUT_S, self._port))
+        return self._run(query_udp(query, "127.0.0.1", WAIT_TIMEOUT_S, self._port))
 
     def has_zone(self, domain: str) -> bool:
         return bool(self.lookup(domain, domain, "SOA"))

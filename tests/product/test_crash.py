@@ -6,7 +6,6 @@ import asyncio
 import random
 from dataclasses import replace
 
-import dns.asyncquery
 import dns.exception
 import dns.message
 import pytest
@@ -26,6 +25,7 @@ from tests.product.invariants import (
 )
 from tests.product.product import READY, START_S, Product
 from tests.product.writer import Writer, make_tracked_records
+from tests.server.client import query_udp
 
 KILLS = effort(5, full=50)
 WRITERS = 4
@@ -86,7 +86,7 @@ async def _newest_serial(harness: Harness) -> int:
     query = dns.message.make_query(harness.domain, "SOA", flags=0)
     while True:
         try:
-            reply = await dns.asyncquery.udp(query, harness.server.host, REPLY_S, harness.server.port)
+            reply = await query_udp(query, harness.server.host, REPLY_S, harness.server.port)
         except dns.exception.Timeout:
             return serial
         found = int(reply.answer[0][0].serial)

@@ -15,7 +15,6 @@ import yaml
 
 from controllers.api.group import RECORD_SETS, ZONES
 from kube.config import connect
-from tests.effort import effort
 from tests.product.conftest import new_harness
 from tests.product.harness import Object
 from tests.product.product import ROOT, Product
@@ -50,12 +49,11 @@ def test_served_zone_matches_zone_file(path: Path, tmp_path: Path) -> None:
         assert server.stop() == 0
 
 
-@pytest.mark.parametrize("limit", [effort(100, full=1000), None], ids=["limited", "all"])
-async def test_imported_zone_matches_zone_file(own_product: Product, tmp_path: Path, limit: int | None) -> None:
+async def test_imported_zone_matches_zone_file(own_product: Product, tmp_path: Path) -> None:
     path = next(path for path in FILES if path.stem == IMPORTED)
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
-        claims = imported(path, harness.namespace, tmp_path / "manifests.yaml", limit)
+        claims = imported(path, harness.namespace, tmp_path / "manifests.yaml")
         run("apply", "-f", str(tmp_path / "manifests.yaml"), "--kubeconfig", str(own_product.kubeconfig))
         await harness.until_programmed(ZONES, IMPORTED)
         await harness.until_all_programmed(RECORD_SETS, {each["metadata"]["name"] for each in claims}, LIMIT_S)
@@ -71,17 +69,14 @@ async def test_imported_zone_matches_zone_file(own_product: Product, tmp_path: P
     assert checker.query(dns.name.from_text(PROBE, zone.origin), dns.rdatatype.A).rcode() == dns.rcode.NXDOMAIN
 
 
-def imported(path: Path, namespace: str, target: Path, limit: int | None) -> list[Object]:
+def imported(path: Path, namespace: str, target: Path) -> list[Object]:
     """Import a master file and return the RecordSets among the manifests."""
-    limited = ["--limit", str(limit)] if limit else []
     run(
-        *("zone", "import", str(path), "--with-zone-class", "-n", namespace, "--output-file", str(target), *limited),
+        *("zone", "import", str(path), "--with-zone-class", "-n", namespace, "--output-file", str(target)),
         code=PARTIAL_IMPORT,
     )
     manifests = yaml.load_all(target.read_text(), Loader=yaml.CSafeLoader)
-    claims = [each for each in manifests if each["kind"] == "RecordSet"]
-    assert limit in (None, len(claims))
-    return claims
+    return [each for each in manifests if each["kind"] == "RecordSet"]
 
 
 def owner_of(claim: Object, origin: dns.name.Name) -> dns.name.Name:

@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any
 
-import dns.asyncquery
 import dns.message
 import dns.rcode
 
@@ -16,6 +15,7 @@ from kube.client import Client
 from kube.transport import ClientConfig
 from server.app import NameServer
 from server.config import Address, ServerConfig
+from tests.server.client import query_udp
 from tests.server.hosted_api import FakeHostedApi
 
 ANY_PORT = Address("127.0.0.1", 0)
@@ -43,7 +43,7 @@ async def run_hosted_server(api: FakeHostedApi, **options: Any) -> AsyncIterator
 
 async def query_server(server: NameServer, name: str, rdtype: str = "A") -> dns.message.Message:
     query = dns.message.make_query(name, rdtype, flags=0)
-    return await dns.asyncquery.udp(query, "127.0.0.1", WAIT_TIMEOUT_S, server.ports[0])
+    return await query_udp(query, "127.0.0.1", WAIT_TIMEOUT_S, server.ports[0])
 
 
 async def query_rdata(server: NameServer, name: str, rdtype: str = "A") -> list[str] | str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import socket
 import struct
@@ -9,7 +10,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import dns.exception
 import dns.flags
+import dns.inet
 import dns.message
 import dns.name
 import dns.query
@@ -18,6 +21,8 @@ import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
+
+from kube.udp import open_udp_socket
 
 TIMEOUT_S = 20.0
 NO_REPLY_TIMEOUT_S = 0.3
@@ -151,3 +156,18 @@ def read_cases(path: Path) -> Iterator[Expectation]:
             current = Expectation(title, found[1], found[2], found[3], bool(found[4]))
     if current is not None:
         yield current
+
+
+async def query_udp(
+    query: dns.message.Message, host: str, timeout_s: float | None = None, port: int = 53
+) -> dns.message.Message:
+    """Replace `dns.asyncquery.udp`, which leaks its socket when it is cancelled on uvloop."""
+    try:
+        async with open_udp_socket(family=dns.inet.af_for_address(host)) as udp, asyncio.timeout(timeout_s):
+            udp.send(query.to_wire(), (host, port))
+            wire, _ = await udp.receive()
+    except TimeoutError as error:
+        raise dns.exception.Timeout from error
+    reply = dns.message.from_wire(wire, keyring=query.keyring, request_mac=query.mac)
+    assert query.is_response(reply), reply
+    return reply

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -63,20 +64,24 @@ def _start(port: int, files: list[str], state: Path, pid_file: Path) -> int:
 
 
 def _stop(pid_file: Path) -> None:
-    """Stop the previous server, after checking that its PID has not been reused."""
+    """Stop the previous server, if there is one."""
+    if not pid_file.exists():
+        return
+    pid = int(pid_file.read_text())
+    for signum in (signal.SIGTERM, signal.SIGKILL):
+        if _is_server(pid):
+            os.kill(pid, signum)
+        deadline = time.monotonic() + STOP_TIMEOUT_S
+        while _is_server(pid) and time.monotonic() < deadline:
+            time.sleep(0.01)
+
+
+def _is_server(pid: int) -> bool:
+    """Return whether the server is running. Its PID may have been reused."""
     try:
-        pid = int(pid_file.read_text())
-        command = Path(f"/proc/{pid}/cmdline").read_bytes()
-    except (OSError, ValueError):
-        return
-    if b"--ready-fd" not in command:
-        return
-    pidfd = os.pidfd_open(pid)
-    signal.pidfd_send_signal(pidfd, signal.SIGTERM)
-    if not select.select([pidfd], [], [], STOP_TIMEOUT_S)[0]:
-        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
-        select.select([pidfd], [], [], STOP_TIMEOUT_S)
-    os.close(pidfd)
+        return b"--ready-fd" in Path(f"/proc/{pid}/cmdline").read_bytes()
+    except OSError:
+        return False
 
 
 if __name__ == "__main__":

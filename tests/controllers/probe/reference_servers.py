@@ -13,11 +13,11 @@ from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import dns.asyncquery
 import dns.exception
 import dns.message
 
 from controllers.probe.address import Address
+from tests.server.client import query_udp
 from tools.ports import free_port
 
 START_S = 60.0
@@ -159,7 +159,7 @@ class ReferenceServer:
     async def _serves(self, zone: str, serial: int | None) -> bool:
         query = dns.message.make_query(f"{zone}.", "SOA", flags=0)
         try:
-            reply = await dns.asyncquery.udp(query, self.host, 0.5, self.port)
+            reply = await query_udp(query, self.host, 0.5, self.port)
         except (dns.exception.DNSException, OSError):
             return False
         return bool(reply.answer) and (serial is None or reply.answer[0][0].serial == serial)

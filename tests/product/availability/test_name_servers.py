@@ -8,7 +8,6 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
-import dns.asyncquery
 import dns.message
 import pytest
 
@@ -17,7 +16,7 @@ from tests.product.availability.cluster import publish_server_endpoints, run_clu
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.server_process import ServerProcess
-from tests.server.client import DnsClient, records
+from tests.server.client import DnsClient, query_udp, records
 from tools.polling import poll_until
 
 CLIENTS = 4
@@ -62,7 +61,7 @@ class Load:
         with suppress(OSError):
             query = dns.message.make_query(self._name, "A")
             async with asyncio.timeout(REPLY_S):  # dnspython's own timeout can lose a cancellation on Python 3.11.
-                reply = await dns.asyncquery.udp(query, target.host, port=target.port)
+                reply = await query_udp(query, target.host, port=target.port)
             assert records(reply.answer) == self._expected, reply
             return True
         return False

@@ -22,6 +22,7 @@ from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS
 from tests.product.claim import ZONE, manifest
 from tests.product.harness import TIMEOUT_S, Harness, condition
+from tests.server.client import query_udp
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +57,7 @@ class Updater:
         """Send a message and verify the response's signature."""
         async with asyncio.timeout(TIMEOUT_S):
             if udp:
-                return await dns.asyncquery.udp(message, "127.0.0.1", port=self.port)
+                return await query_udp(message, "127.0.0.1", port=self.port)
             return await dns.asyncquery.tcp(message, "127.0.0.1", port=self.port)
 
     async def send(self, *lines: str, udp: bool = False) -> str:

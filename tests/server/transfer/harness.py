@@ -19,6 +19,7 @@ from server.app import NameServer
 from server.config import Address, ServerConfig, ZoneFile
 from server.transfer.config import TransferConfig
 from tests.server.async_server import run_server
+from tests.server.client import query_udp
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME
 from tests.server.transfer.zone import MutableZone, keyring
 
@@ -63,7 +64,7 @@ def query(kind: str, name: str = ZONE, *, serial: int | None = None, signed: boo
 
 
 async def send_udp(server: NameServer, message: dns.message.Message) -> dns.message.Message:
-    return await dns.asyncquery.udp(message, HOST, TIMEOUT_S, server.ports[0])
+    return await query_udp(message, HOST, TIMEOUT_S, server.ports[0])
 
 
 async def send_tcp(server: NameServer, message: dns.message.Message) -> dns.message.Message:

@@ -11,7 +11,6 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-import dns.asyncquery
 import dns.message
 import dns.rcode
 import pytest
@@ -24,6 +23,7 @@ from server.transfer.record import Record
 from server.zone.validation import validate_zone
 from server.zone.version import Zone
 from tests.server.async_server import ANY_PORT, run_server
+from tests.server.client import query_udp
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Role, run_daemon
 from tests.server.transfer.harness import ZONE, query
 from tests.server.transfer.zone import wait_for_serial
@@ -96,14 +96,14 @@ async def query_until_done(server: NameServer, work: asyncio.Task[Any]) -> list[
     message = dns.message.make_query("h5.edit.test", "A", flags=0)
     while not work.done():
         began_s = time.process_time()
-        await dns.asyncquery.udp(message, HOST, 30, server.ports[0])
+        await query_udp(message, HOST, 30, server.ports[0])
         durations_s.append(time.process_time() - began_s)
     return durations_s
 
 
 async def address_of(server: NameServer) -> str:
     message = dns.message.make_query(f"h77.{ZONE}", "A", flags=0)
-    reply = await dns.asyncquery.udp(message, HOST, 30, server.ports[0])
+    reply = await query_udp(message, HOST, 30, server.ports[0])
     return str(reply.answer[0][0]) if reply.answer else dns.rcode.to_text(reply.rcode())
 
 

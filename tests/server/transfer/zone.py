@@ -7,7 +7,6 @@ import random
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import dns.asyncquery
 import dns.exception
 import dns.message
 import dns.name
@@ -16,6 +15,7 @@ import dns.rdatatype
 import dns.tsig
 import dns.tsigkeyring
 
+from tests.server.client import query_udp
 from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
 
 SERIAL_TIMEOUT_S = 60.0
@@ -101,7 +101,7 @@ async def serial(port: int, origin: str) -> int | None:
     """Query a server's serial, or return None if it gives no answer."""
     query = dns.message.make_query(origin, "SOA", flags=0)
     try:
-        reply = await dns.asyncquery.udp(query, HOST, TIMEOUT_S, port)
+        reply = await query_udp(query, HOST, TIMEOUT_S, port)
     except (OSError, dns.exception.Timeout):
         return None
     return reply.answer[0][0].serial if reply.answer else None
