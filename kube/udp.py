@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
-from typing import Any, cast
+from typing import Any, Final, cast
 
 Endpoint = tuple[str, int]
+MAX_QUEUED_DATAGRAMS: Final = 64
+"""Further datagrams are dropped, as in a full receive buffer."""
 
 
 class UdpSocket(asyncio.DatagramProtocol):
@@ -41,7 +43,8 @@ class UdpSocket(asyncio.DatagramProtocol):
             transport.close()
 
     def datagram_received(self, data: bytes, addr: Endpoint) -> None:
-        self._received.put_nowait((data, addr))
+        if self._received.qsize() < MAX_QUEUED_DATAGRAMS:
+            self._received.put_nowait((data, addr))
 
     def error_received(self, exc: Exception) -> None:
         self._received.put_nowait(exc if isinstance(exc, OSError) else OSError(str(exc)))

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from ipaddress import ip_address
 from typing import Final
 
 from zonemodel.name import Fqdn, validate_host_name
+from zonemodel.records.address import format_address
 
 DNS_PORT: Final = 53
 ADDRESS_SYNTAX: Final = "an IP address or hostname with an optional :port (for IPv6, [address]:port)"
@@ -42,7 +42,7 @@ def parse_server(text: str) -> Address | ServerName:
     if "%" in host:
         raise ValueError(f"must be {ADDRESS_SYNTAX}, got {text!r}; IPv6 scope IDs are not supported")
     try:
-        return Address(str(ip_address(host)), port or DNS_PORT)
+        return Address(format_address(host), port or DNS_PORT)
     except ValueError:
         pass
     name = host.removesuffix(".")

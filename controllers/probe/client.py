@@ -14,10 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, Final, Protocol
+from ipaddress import ip_address
+from typing import Final, Protocol
 from weakref import WeakKeyDictionary
 
-import dns.asyncquery
 import dns.exception
 import dns.flags
 import dns.message
@@ -30,7 +30,7 @@ from controllers.probe.address import Address
 from controllers.probe.answer import DEADLINE_EXCEEDED, MALFORMED, NO_ROUTE, TIMED_OUT, Answer, Question
 from controllers.runtime.metrics import PROVIDER_CALLS, SUCCESS_CODE
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
-from kube.udp import UdpSocket, open_udp_socket
+from kube.udp import open_udp_socket
 
 QUERIES_PER_S: Final = 48.0
 """Default rate per name server. The margin below 50 absorbs timer jitter."""
@@ -110,9 +110,11 @@ RESERVED_SOCKET_DIVISOR: Final = 4
 """A quarter of the sockets is reserved, which guarantees one for each concurrent round."""
 MAX_QUERIES_PER_ROUND: Final = 64
 """Limit on a round's in-flight queries, so that a zone with many slow servers cannot starve other zones."""
-MAX_INLINE_PARSE_OCTETS: Final = 4096
+MAX_DATAGRAM_OCTETS: Final = 4096
+"""Larger datagrams are far above the advertised EDNS size, and are ignored."""
+MAX_INLINE_PARSE_OCTETS: Final = 512
 _PARSER_POOL: Final = ThreadPoolExecutor(max_workers=1, thread_name_prefix="dns-answer")
-"""Large responses are parsed off the event loop: a crafted 64 KiB message costs 100 times as much as a normal one."""
+"""Large responses are parsed off the event loop: with crafted compression pointers, 4 KiB takes over 100 ms."""
 _NO_ROUTE_ERRNOS: Final = frozenset(
     {errno.ENETUNREACH, errno.EHOSTUNREACH, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EINVAL}
 )
@@ -204,21 +206,8 @@ class NetworkDnsClient:
     ) -> dns.message.Message:
         await self._rate_limiter.acquire(server)
         try:
-            async with (
-                _socket_semaphore().acquire(_CURRENT_ROUND.get()),
-                _open_udp_socket(server) as datagrams,
-                asyncio.timeout(timeout_s),  # dnspython's own timeout can lose a cancellation on Python 3.11.
-            ):
-                return await dns.asyncquery.udp(
-                    query,
-                    server.host,
-                    port=server.port,
-                    ignore_unexpected=True,
-                    ignore_errors=True,
-                    ignore_trailing=True,
-                    raise_on_truncation=True,
-                    sock=datagrams,
-                )
+            async with _socket_semaphore().acquire(_CURRENT_ROUND.get()), asyncio.timeout(timeout_s):
+                return await _query_udp(server, query)
         except dns.message.Truncated:
             await self._rate_limiter.acquire(server)
             async with _socket_semaphore().acquire(_CURRENT_ROUND.get()), asyncio.timeout(timeout_s):
@@ -226,30 +215,23 @@ class NetworkDnsClient:
             return await _parse_response(wire, query)
 
 
-class _SizeLimitedSocket:
-    """An adapter to dnspython's socket interface.
-
-    It discards datagrams far above the advertised EDNS size, because they are expensive to parse.
-    """
-
-    def __init__(self, inner: UdpSocket, family: int) -> None:
-        self._inner = inner
-        self.family = family
-
-    async def sendto(self, what: bytes, destination: tuple[str, int], timeout: float | None) -> int:
-        self._inner.send(what, destination)
-        return len(what)
-
-    async def recvfrom(self, size: int, timeout: float | None) -> tuple[bytes, tuple[str, int]]:
-        data, source = await self._inner.receive()
-        return (data if len(data) <= MAX_INLINE_PARSE_OCTETS else b""), source
-
-
-@asynccontextmanager
-async def _open_udp_socket(server: Address) -> AsyncIterator[Any]:  # dns.asyncquery has no public socket type
-    family = socket.AF_INET6 if ":" in server.host else socket.AF_INET
-    async with open_udp_socket(family=family) as inner:
-        yield _SizeLimitedSocket(inner, family)
+async def _query_udp(server: Address, query: dns.message.Message) -> dns.message.Message:
+    """Wait for a matching response, ignoring all other datagrams. Raises Truncated or OSError."""
+    request, peer = query.to_wire(), (ip_address(server.host), server.port)
+    async with open_udp_socket(family=socket.AF_INET6 if ":" in server.host else socket.AF_INET) as udp:
+        udp.send(request, (server.host, server.port))
+        while True:
+            wire, source = await udp.receive()
+            if wire[:2] != request[:2] or len(wire) > MAX_DATAGRAM_OCTETS or (ip_address(source[0]), source[1]) != peer:
+                continue
+            try:
+                return await _parse_response(wire, query, raise_on_truncation=True)
+            except dns.message.Truncated as error:
+                if query.is_response(error.kwargs["message"]):
+                    raise
+            except (dns.exception.DNSException, ValueError):
+                pass
+            await asyncio.sleep(0)  # `receive` does not yield while datagrams are queued.
 
 
 async def _query_tcp(server: Address, query: bytes) -> bytes:
@@ -263,9 +245,11 @@ async def _query_tcp(server: Address, query: bytes) -> bytes:
         writer.close()
 
 
-async def _parse_response(wire: bytes, query: dns.message.Message) -> dns.message.Message:
+async def _parse_response(
+    wire: bytes, query: dns.message.Message, *, raise_on_truncation: bool = False
+) -> dns.message.Message:
     """Parse a response. Raises DNSException if it is malformed or does not match the query."""
-    read = partial(dns.message.from_wire, wire, ignore_trailing=True)
+    read = partial(dns.message.from_wire, wire, ignore_trailing=True, raise_on_truncation=raise_on_truncation)
     reply = (
         await asyncio.get_running_loop().run_in_executor(_PARSER_POOL, read)
         if len(wire) > MAX_INLINE_PARSE_OCTETS

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
+import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any, cast
@@ -30,7 +31,13 @@ from controllers.probe.answer import (
     is_within,
     parse_answer,
 )
-from controllers.probe.client import MAX_INLINE_PARSE_OCTETS, MAX_SOCKETS, NetworkDnsClient, has_route
+from controllers.probe.client import (
+    MAX_DATAGRAM_OCTETS,
+    MAX_INLINE_PARSE_OCTETS,
+    MAX_SOCKETS,
+    NetworkDnsClient,
+    has_route,
+)
 from controllers.probe.round import ProbeRound, Server, probe
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 
@@ -107,6 +114,24 @@ async def test_mismatched_udp_responses_are_ignored() -> None:
         assert (await lookup(at)).values == {"192.0.2.1"}
 
 
+async def test_large_datagrams_are_not_parsed_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    from_wire, parsed_on_loop = dns.message.from_wire, list[int]()
+
+    def record_parse(wire: bytes, **options: Any) -> dns.message.Message:
+        if threading.current_thread() is threading.main_thread():
+            parsed_on_loop.append(len(wire))
+        return from_wire(wire, **options)
+
+    def script(query: dns.message.Message, _: int) -> list[bytes]:
+        valid = answer(query, *(f"192.0.2.{number}" for number in range(50))).to_wire()
+        return [b"\xff" * 4000, valid[:2] + b"\x80\0\xff\xff" + bytes(3994), valid]
+
+    monkeypatch.setattr(dns.message, "from_wire", record_parse)
+    async with scripted(script) as (at, _):
+        assert len((await lookup(at)).values) == 50
+    assert max(parsed_on_loop) <= MAX_INLINE_PARSE_OCTETS
+
+
 async def test_query_is_retried_without_edns_after_formerr() -> None:
     def script(query: dns.message.Message, _: int) -> list[bytes]:
         if query.edns == -1:
@@ -155,7 +180,7 @@ def long_answer(query: dns.message.Message) -> dns.message.Message:
     reply = answer(query, "192.0.2.1")
     names = [f"host{number}.shop.test." for number in range(400)]
     reply.additional = [dns.rrset.from_text(each, 60, "IN", "A", "192.0.2.2") for each in names]
-    assert len(reply.to_wire(max_size=65535)) > MAX_INLINE_PARSE_OCTETS
+    assert len(reply.to_wire(max_size=65535)) > MAX_DATAGRAM_OCTETS
     return reply
 
 
