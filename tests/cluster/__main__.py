@@ -12,8 +12,9 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
@@ -72,8 +73,9 @@ SHORT: Final[Mapping[str, tuple[str, ...]]] = {
     "contract and lifecycle": (*PARALLEL, "tests/product/contract/test_reasons.py", "tests/cluster/test_lifecycle.py"),
 }
 SHORT_RBAC: Final = (*RBAC, "-k", "every_request_is_authorized")
+EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
 
-_processes: list[subprocess.Popen[str]] = []
+_interrupted = threading.Event()
 
 
 def main() -> int:
@@ -85,11 +87,10 @@ def main() -> int:
             return 1
     if "DNS_API_HOST_ADDRESS" not in os.environ:
         os.execv(ROOT / "tools" / "with-netns", ["with-netns", sys.executable, "-m", "tests.cluster", *sys.argv[1:]])
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        return _run(programs, sys.argv[1:])
-    except KeyboardInterrupt:
-        return 130
+    for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signum, lambda *_: _interrupted.set())
+    code = _run(programs, sys.argv[1:])
+    return EXIT_INTERRUPTED if _interrupted.is_set() else code
 
 
 def _run(programs: Path, arguments: list[str]) -> int:
@@ -105,19 +106,15 @@ def _run(programs: Path, arguments: list[str]) -> int:
                 (first if is_short or "-n" in args else second).submit(_pytest, name, args, environment, programs)
                 for name, args in suites.items()
             ]
-            try:
-                codes = [each.result() for each in runs]
-            finally:
-                for run in runs:
-                    run.cancel()
-                for process in _processes:
-                    process.send_signal(signal.SIGINT)
+        codes = [each.result() for each in runs]
         audit_environment = environment | {"DNS_API_KUBE_AUDIT_OF_ALL": audit}
         codes.append(_pytest("RBAC", rbac, audit_environment, programs))
     return int(any(codes))  # A run that a signal killed has a negative code.
 
 
 def _pytest(name: str, args: Sequence[str], environment: Mapping[str, str], programs: Path) -> int:
+    if _interrupted.is_set():
+        return EXIT_INTERRUPTED
     began = time.monotonic()
     print(f"==> {name}", flush=True)
     with ExitStack() as stack:
@@ -128,13 +125,30 @@ def _pytest(name: str, args: Sequence[str], environment: Mapping[str, str], prog
             own |= {"DNS_API_KUBE_URL": plane.url, "DNS_API_KUBE_TOKEN": plane.token}
             own["KUBE_TARGET"] = str(plane.kubeconfig)
         command = [sys.executable, "-m", "pytest", "-q", "--timeout", "600", *args]
-        with subprocess.Popen(command, cwd=ROOT, env=own, stdout=subprocess.PIPE, text=True) as process:
-            _processes.append(process)
-            for line in process.stdout or ():
-                print(f"[{name}] {line}", end="", flush=True)
-        code = process.returncode
+        code = _run_with_prefix(command, own, f"[{name}] ")
     print(f"==> {name}: {'passed' if code == 0 else 'FAILED'} after {time.monotonic() - began:.0f} s", flush=True)
     return code
+
+
+def _run_with_prefix(command: Sequence[str], environment: Mapping[str, str], prefix: str) -> int:
+    """Run a command in its own session, so that it receives exactly one SIGINT and can finish its teardown."""
+    with (
+        subprocess.Popen(
+            command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True, start_new_session=True
+        ) as process,
+        ThreadPoolExecutor(1) as reader,
+    ):
+        reader.submit(_print_lines, process.stdout or (), prefix)
+        while process.poll() is None:
+            if _interrupted.wait(0.1):
+                process.send_signal(signal.SIGINT)
+                process.wait()
+    return process.returncode
+
+
+def _print_lines(lines: Iterable[str], prefix: str) -> None:
+    for line in lines:
+        print(prefix + line, end="", flush=True)
 
 
 if __name__ == "__main__":
