@@ -2,6 +2,10 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
+# Only the sub-make of `setup` runs in parallel. Otherwise another goal could build the same target at the same time.
+ifndef PARALLEL_SETUP
+.NOTPARALLEL:
+endif
 
 PYTHON ?= python3
 VENV := .venv
@@ -35,11 +39,11 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-summary bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
 
 help: ## List the available targets
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
+	@grep -hE '^[a-z0-9 -]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{n = split($$1, t, " "); for (i = 1; i <= n; i++) printf "%-18s %s\n", t[i], $$2}'
 
 # The downloads run while cargo builds the extension. $(DEV) comes first, because uv locks .venv during that build.
 setup: $(DEV) ## Install everything that development needs, including system packages
-	@$(MAKE) --no-print-directory --silent --jobs=3 $(PRODUCT) $(SYSTEM) tools $(filter $(IMAGE_ENV)/%,$(TEST_ENV)/.ready)
+	@$(MAKE) --no-print-directory --silent --jobs=3 PARALLEL_SETUP=1 $(PRODUCT) $(SYSTEM) tools $(filter $(IMAGE_ENV)/%,$(TEST_ENV)/.ready)
 	@if [[ -n "$(CARGO_VERSION)" ]] && ! $(HAS_NATIVE); then rm $(PRODUCT); \
 		echo "error: The Rust extension failed to build. For details, run: cargo build --locked --manifest-path server/native/Cargo.toml" >&2; \
 		exit 1; fi
@@ -99,7 +103,7 @@ test: setup ## Run the fast tests, or those in TESTS
 SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
 # Many slow tests wait for a lease or a TTL, so four workers are faster than two even on two cores.
 SLOW_WORKERS ?= 4
-PYTEST_SLOW = $(TEST_PYTHON) -m pytest -q --timeout=900 --durations=15 $(SLOW_FILES)
+PYTEST_SLOW = $(TEST_PYTHON) -m pytest -q --timeout=900 --durations=15 $(or $(TESTS),$(SLOW_FILES))
 
 test-slow: setup ## Run the slow tests and a short fuzz run (some need real zones in DNS_API_DATA)
 	@echo "==> slow tests"

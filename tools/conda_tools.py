@@ -25,7 +25,7 @@ PACKAGES: Final = {
     "kubectl": "kubernetes-client==1.34.3",
 }
 """The conda-forge package that provides each binary."""
-PYTHON: Final = "python ==3.13.16 *_cp313"
+PYTHON: Final = "python==3.13.16 *_cp313"
 """The interpreter for the tests. Its minor version must match BASE_IMAGE in the Dockerfile."""
 
 
@@ -38,7 +38,9 @@ async def download(specs: Sequence[str], prefix: Path) -> None:
 
 
 def download_or_exit(specs: Sequence[str], prefix: Path, alternative: str) -> None:
-    """Call `download` with a progress message. On failure, exit with an error that suggests `alternative`."""
+    """Download the packages unless they are up to date. On failure, exit with an error that suggests `alternative`."""
+    if all(any(prefix.glob(f"conda-meta/{spec.replace('==', '-').split()[0]}-*.json")) for spec in specs):
+        return
     print(f"==> conda-forge packages in {prefix.name}: {' '.join(specs)}", flush=True)
     try:
         asyncio.run(download(specs, prefix))
@@ -52,8 +54,7 @@ def install(prefix: Path, bin_dir: Path, override_dir: Path | None) -> None:
     if override_dir and not overrides:
         sys.exit(f"error: DNS_API_TOOLS={override_dir} contains none of {', '.join(PACKAGES)}. Correct or unset it.")
     specs = sorted({spec for name, spec in PACKAGES.items() if name not in overrides})
-    if not all(any(prefix.glob(f"conda-meta/{spec.replace('==', '-')}-*.json")) for spec in specs):
-        download_or_exit(specs, prefix, "To use your own binaries, set DNS_API_TOOLS.")
+    download_or_exit(specs, prefix, "To use your own binaries, set DNS_API_TOOLS.")
     bin_dir.mkdir(parents=True, exist_ok=True)
     for name in PACKAGES:
         link, target = bin_dir / name, overrides.get(name, prefix / "bin" / name).resolve()
@@ -75,4 +76,12 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    # Skip interpreter shutdown, which sometimes aborts because py-rattler's threads are still using the GIL.
+    try:
+        main()
+    except SystemExit as error:
+        if not isinstance(error.code, str):
+            raise
+        print(error.code, file=sys.stderr, flush=True)
+        os._exit(1)
+    os._exit(0)

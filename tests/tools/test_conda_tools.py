@@ -48,4 +48,4 @@ def test_changed_pin_needs_a_download(prefix: Path, tmp_path: Path, monkeypatch:
 
 def test_pinned_python_matches_the_images() -> None:
     (version,) = re.findall(r"^ARG BASE_IMAGE=\S+/python:(\d+\.\d+)-", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
-    assert conda_tools.PYTHON.startswith(f"python =={version}.")
+    assert conda_tools.PYTHON.startswith(f"python=={version}.")
