@@ -54,8 +54,12 @@ async def send_patch(client: Client, patch: Patch) -> dict[str, Any]:
         )
     except Invalid as error:
         # A validation failure has causes; a failed `test` operation has none. A duplicate list entry means that the
-        # cache had not yet seen the entry being added.
-        if not patch.incremental or any(cause.reason != DUPLICATE_CAUSE for cause in error.causes):
+        # cache had not yet seen the entry being added. An invalid observedGeneration means that the cache is ahead of
+        # the API server, which happens after etcd is restored.
+        is_stale = all(cause.reason == DUPLICATE_CAUSE for cause in error.causes) or any(
+            cause.field == "status.observedGeneration" for cause in error.causes
+        )
+        if not (patch.incremental and is_stale):
             raise
         raise Conflict(error.message, code=error.code, reason=error.reason) from error
 

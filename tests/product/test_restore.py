@@ -19,7 +19,9 @@ import pytest
 from cli.zone.history import read_history
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, SERVICES, ZONE_UNITS, ZONES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
+from controllers.runtime.writes import Patch, send_patch
 from kube.config import connect
+from kube.errors import Conflict
 from kube.objects import ObjectKey
 from standalone.store.database import FILE_NAME, Database
 from standalone.store.errors import DataDirUnusableError
@@ -190,6 +192,13 @@ async def test_database_restore_reaches_the_secondary(scenario: Scenario, tmp_pa
     assert harness.serial() > spec["serial"]
     async with connect(product.kubeconfig) as client:
         await replace(harness, client=client).publish(LATER)
+
+
+async def test_status_computed_before_a_database_restore_is_a_conflict(harness: Harness) -> None:
+    await harness.set_up()
+    operations = [{"op": "add", "path": "/status/observedGeneration", "value": 99}]
+    with pytest.raises(Conflict, match="observedGeneration"):
+        await send_patch(harness.client, Patch(ZONE_UNITS, ObjectKey(harness.namespace, ZONE), operations, "status"))
 
 
 async def test_applying_an_export_keeps_the_owner_of_a_contested_name(
