@@ -52,8 +52,8 @@ def withdrawal_to_json(plan: WithdrawalPlan) -> dict[str, Any]:
             "reason": acceptance.reason.value,
             "message": acceptance.message,
         },
-        "outlook": plan.release_status.value if plan.release_status is not None else None,
-        "givenBy": [key_to_json(each) for each in plan.published_by],
+        "releaseStatus": plan.release_status.value if plan.release_status is not None else None,
+        "publishedBy": [key_to_json(each) for each in plan.published_by],
         "waiver": key_to_json(plan.waiver) if plan.waiver is not None else None,
     }
 
@@ -89,7 +89,6 @@ PENDING_SYMBOL: Final = "?"
 MIN_GROUP_SIZE: Final = 4
 """Minimum number of record sets with the same condition that are collapsed into one line."""
 
-_JSON_SUMMARY_KEYS: Final = {"rejected": "refused", "pending": "waiting", "unchanged": "untouched"}
 _UNQUOTED: Final = re.compile(r"[!-~]+")
 
 
@@ -158,17 +157,17 @@ class PlanReport:
         rejected: list[dict[str, Any]] = []
         for rejection in self.rejections:
             error = rejection.error
-            entry = {"place": error.location, "object": error.display_name, "faults": list(error.messages)}
+            entry = {"location": error.location, "object": error.display_name, "errors": list(error.messages)}
             owner = zones.get(rejection.zone) if rejection.zone is not None else None
-            (owner["refused"] if owner is not None else rejected).append(entry)
+            (owner["rejected"] if owner is not None else rejected).append(entry)
         names = ("create", "change", "delete", "rejected", "pending", "unchanged")
         return {
             "objects": [_object_to_json(each) for each in self._other_objects()],
             "zones": list(zones.values()),
-            "refused": rejected,
+            "rejected": rejected,
             "assumedAccepted": [key_to_json(each.zone_class) for each in self.plan.assumed],
-            "leftOut": [each.document.location for each in self.ignored],
-            "summary": {_JSON_SUMMARY_KEYS.get(name, name): self.counts[name] for name in names},
+            "ignored": [each.document.location for each in self.ignored],
+            "summary": {name: self.counts[name] for name in names},
         }
 
     def _other_objects(self) -> list[AdmittedManifest]:
@@ -286,12 +285,12 @@ def _zone_to_json(zone: ZoneDiff) -> dict[str, Any]:
         "domainName": zone.domain_name,
         "effect": zone.action.value,
         "accepted": _condition_to_json(zone.result),
-        "held": _block_to_json(zone),
+        "blocked": _block_to_json(zone),
         "changes": _changes_to_json(zone.changes),
         "recordSets": [_record_to_json(each) for each in zone.record_sets],
         "withdrawals": [withdrawal_to_json(each) for each in zone.withdrawals],
-        "refused": [],
-        "untouched": zone.unchanged,
+        "rejected": [],
+        "unchanged": zone.unchanged,
     }
 
 

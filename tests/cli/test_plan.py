@@ -213,20 +213,20 @@ def test_json_output_includes_changes_rejections_and_summary(cli: Cli, namespace
     document = plan_json(cli, *manifests, code=REJECTED)
 
     (found,) = document["zones"]
-    assert document["leftOut"] == ["standard input (document 4)"]
-    assert document["refused"] == []
-    assert document["summary"] == {"create": 0, "change": 1, "delete": 0, "refused": 2, "waiting": 0, "untouched": 0}
+    assert document["ignored"] == ["standard input (document 4)"]
+    assert document["rejected"] == []
+    assert document["summary"] == {"create": 0, "change": 1, "delete": 0, "rejected": 2, "pending": 0, "unchanged": 0}
     assert (found["namespace"], found["name"], found["domainName"]) == (namespace, "zone", served_zone)
-    assert (found["effect"], found["untouched"]) == ("none", 0)
+    assert (found["effect"], found["unchanged"]) == ("none", 0)
     other, www = found["recordSets"]
     assert (other["name"], other["effect"], other["accepted"]["reason"]) == ("other", "none", "RecordSetConflict")
     assert (www["name"], www["type"], www["recordName"], www["effect"]) == ("www", "A", "www", "change")
     assert www["changes"] == [{"field": "ttl", "before": 60, "after": 300}]
-    (rejected,) = found["refused"]
+    (rejected,) = found["rejected"]
     assert rejected == {
-        "place": "standard input (document 2)",
+        "location": "standard input (document 2)",
         "object": "recordset.dns.appthrust.io/bad",
-        "faults": ["spec.ttl: found 0, expected an integer from 1 to 2147483647"],
+        "errors": ["spec.ttl: found 0, expected an integer from 1 to 2147483647"],
     }
 
 
@@ -349,7 +349,7 @@ def test_zone_unit_matches_the_plan_after_apply(cli: Cli, namespace: str, served
     for name in {each["metadata"]["name"] for each in manifests}:
         expected = [each for each in found["recordSets"] if each["name"] == name]
         accepted = not expected or expected[0]["accepted"]["status"] == "True"
-        if accepted and name not in {each["object"].rpartition("/")[2] for each in found["refused"]}:
+        if accepted and name not in {each["object"].rpartition("/")[2] for each in found["rejected"]}:
             cli.ok("wait", f"rrset/{name}")
     after = zone_unit_items(cli)
     effects = {each["name"]: each["effect"] for each in found["recordSets"] if each["effect"] != "none"}

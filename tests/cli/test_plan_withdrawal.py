@@ -31,7 +31,7 @@ def test_plan_lists_withdrawals_under_their_zone(cli: Cli, namespace: str, serve
     assert lines(cli, old) == [
         f"= Zone {namespace}/zone ({served_zone})",
         f"  + www withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/old",
-        f"      held: published by RecordSet {namespace}/www",
+        f"      in use: published by RecordSet {namespace}/www",
         "  1 unchanged",
         "Plan: 1 to create, 0 to change, 0 to delete, 1 unchanged",
     ]
@@ -39,7 +39,7 @@ def test_plan_lists_withdrawals_under_their_zone(cli: Cli, namespace: str, serve
     assert both[2:6] == [
         "      a.addresses: -192.0.2.7 +192.0.2.8",
         f"  + www withdrawn from 192.0.2.7, RecordWithdrawal {namespace}/old",
-        "      to be proven: no RecordSet publishes the address; its absence must be confirmed twice on every server, one TTL apart",
+        "      unverified: no RecordSet publishes the address; its absence must be confirmed twice on every server, one TTL apart",
         "Plan: 1 to create, 1 to change, 0 to delete",
     ]
     rejected = lines(cli, wrong, code=REJECTED)
@@ -63,8 +63,8 @@ def test_plan_includes_existing_withdrawals_only_when_affected(cli: Cli, namespa
             "address": "192.0.2.7",
             "effect": "none",
             "accepted": {"status": "True", "reason": "Accepted", "message": ""},
-            "outlook": "to be proven",
-            "givenBy": [],
+            "releaseStatus": "unverified",
+            "publishedBy": [],
             "waiver": None,
         }
     ]

@@ -275,7 +275,7 @@ async def test_plan_reports_blocked_change_and_confirmation_hash(harness: Harnes
 
     (planned,) = json.loads(await plan("-o", "json"))["zones"]
     assert {each["effect"] for each in planned["recordSets"]} == {"none"}
-    message, confirmation = planned["held"]["message"], planned["held"]["confirmation"]
+    message, confirmation = planned["blocked"]["message"], planned["blocked"]["confirmation"]
     assert f"    blocked: {message}" in (await plan()).splitlines()
 
     await apply_all(harness, MOVED)

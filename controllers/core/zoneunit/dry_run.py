@@ -64,9 +64,9 @@ WILDCARD_PROBE_LABEL: Final = "unused-wildcard-probe"
 class ReleaseStatus(StrEnum):
     """The progress of a withdrawn address toward release."""
 
-    IN_USE = "held"  # a RecordSet still publishes the address
-    UNVERIFIED = "to be proven"  # no longer published, but not yet verified on the name servers
-    VERIFIED = "proven"  # no longer published, and verified by the provider
+    IN_USE = "in use"  # a RecordSet still publishes the address
+    UNVERIFIED = "unverified"  # no longer published, but not yet verified on the name servers
+    VERIFIED = "verified"  # no longer published, and verified by the provider
     RELEASED = "released"  # released by a waiver
 
 
