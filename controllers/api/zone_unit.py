@@ -47,6 +47,13 @@ class UnitZone(Model):
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = None
+    moved_from: Annotated[
+        FullRef | None,
+        Field(
+            description="Terminating Zone in another namespace whose owner passed the domain, and its DNSSEC keys, "
+            "to this zone. Set until the move is complete."
+        ),
+    ] = None
 
 
 class UnitRecordSet(RecordBodies):

@@ -127,6 +127,18 @@ spec:
                         name:
                           type: string
                           description: Name of the object.
+                  movedFrom:
+                    type: object
+                    description: Terminating Zone in another namespace whose owner passed the domain, and its DNSSEC keys,
+                      to this zone. Set until the move is complete.
+                    required: *id001
+                    properties:
+                      namespace:
+                        type: string
+                        description: Namespace of the object.
+                      name:
+                        type: string
+                        description: Name of the object.
               part:
                 type: integer
                 description: Part number. Large zones are split into parts; part 0 is the primary.
