@@ -25,7 +25,7 @@ RUN apt-get update \
 COPY . .
 # The native data plane is optional for pip but required in the images.
 RUN uv pip install --no-deps --prefix /product . \
-    && ls /product/lib/python*/site-packages/server/_native*.so
+    && ls /product/lib/python*/site-packages/dns_api/server/_native*.so
 
 # Dependencies have their own layers, so a source change neither rebuilds nor pulls them again.
 FROM installer AS server-packages

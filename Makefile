@@ -57,7 +57,7 @@ $(UV): constraints.txt
 	@touch $@
 
 # The extension is optional, so a failed build would otherwise leave the previous one in use.
-$(PRODUCT): pyproject.toml $(UV) $(NATIVE_SOURCES)
+$(PRODUCT): pyproject.toml setup.py $(UV) $(NATIVE_SOURCES)
 	@echo "==> dns-api$(if $(CARGO_VERSION), and its Rust extension)"
 	@rm -f $(VENV)/.product* server/_native*.so
 	@$(INSTALL) --reinstall-package dns-api --editable '.[standalone]'
@@ -140,6 +140,14 @@ test-interop: setup ## Run the acceptance checks against third-party programs, o
 	@tools/system-packages tests/interop/system-packages.txt
 	@$(INSTALL) --requirements pyproject.toml --extra interop
 	@$(BIN)/python -m pytest -v --timeout=1800 $(or $(TESTS),tests/interop/check_*.py)
+
+.PHONY: wheel test-wheel
+wheel: $(UV) ## Build a wheel in dist/
+	@rm -f dist/dns_api-*.whl
+	@$(UV) build --quiet --wheel --python $(BIN)/python --build-constraints constraints.txt
+
+test-wheel: setup wheel ## Install the wheel with `uv tool install` and run it (needs cargo)
+	@$(BIN)/python -m pytest -q tests/wheel/check_install.py
 
 .PHONY: docs
 docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site

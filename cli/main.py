@@ -52,7 +52,7 @@ COMMANDS: Final = {
 }
 
 EXIT_INTERRUPTED: Final = 128 + signal.SIGINT
-COMMAND_EXTRAS: Final = {"up": "standalone", "manager": "standalone", "update-gateway": "standalone"}
+COMMAND_EXTRAS: Final = {"manager": "standalone"}
 """Commands that use several extras, and the extra that installs all of them."""
 
 

@@ -38,9 +38,8 @@ jobs:
           CIBW_BUILD: cp311-manylinux_*
           CIBW_BEFORE_ALL: dnf install -y cargo
           CIBW_BUILD_FRONTEND: build[uv]
-          CIBW_CONFIG_SETTINGS: --build-option=--py-limited-api=cp311
           CIBW_ENVIRONMENT: UV_CONSTRAINT=/project/constraints.txt
-          CIBW_TEST_COMMAND: python -c "import server._native" && dns-api --help
+          CIBW_TEST_COMMAND: python -c "import dns_api.server._native" && dns-api --help
       - uses: actions/upload-artifact@v4
         with:
           name: wheel-${{ matrix.runner }}

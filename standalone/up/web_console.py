@@ -8,6 +8,7 @@ counts from standard input, and exits when that closes.
 from __future__ import annotations
 
 import asyncio
+import os
 import secrets
 import socket
 import sys
@@ -88,7 +89,12 @@ class ConsoleLauncher:
         # -P keeps modules in the working directory from being imported.
         arguments = ["-P", "-m", "cli.main", "console", f"--kubeconfig={self._kubeconfig}", f"--socket-fd={fd}"]
         child = await asyncio.create_subprocess_exec(
-            sys.executable, *arguments, stdin=asyncio.subprocess.PIPE, pass_fds=[fd], start_new_session=True
+            sys.executable,
+            *arguments,
+            stdin=asyncio.subprocess.PIPE,
+            pass_fds=[fd],
+            start_new_session=True,
+            env=os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)},  # Includes the entry that the launcher adds.
         )
         assert child.stdin is not None
         try:

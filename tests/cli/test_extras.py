@@ -22,7 +22,7 @@ runpy.run_module(sys.argv.pop(1), run_name="__main__")
 @pytest.mark.parametrize(
     ("command", "extra"),
     [
-        ("cli.main up", "standalone"),
+        ("cli.main up", "manager"),
         ("cli.main manager", "standalone"),
         ("cli.main ownership show --route53 Z1", "route53"),
         ("cli.main ownership show --cloudflare 1", "cloudflare"),

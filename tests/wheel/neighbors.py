@@ -1,0 +1,15 @@
+"""Modules that have the names of our source packages."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.rules.source import PACKAGES
+
+
+def write_hostile_modules(directory: Path) -> Path:
+    """Create `directory` with modules that end any process that imports them."""
+    directory.mkdir()
+    for name in PACKAGES:
+        (directory / f"{name}.py").write_text(f"raise SystemExit('imported the wrong {name}')\n")
+    return directory
