@@ -21,7 +21,8 @@ from controllers.providers.hosted.dnssec.keys import KeyRing, load_private_key
 from controllers.providers.hosted.dnssec.rollover import add_keys
 from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import DnssecPolicy, Parameters, build_header
-from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntry, build_layout
+from controllers.providers.hosted.zoneunit.layout import build_layout
+from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntry
 from kube.config import connect
 from zonemodel.hosted_zone import HostedRecordSet
 from zonemodel.name import Fqdn

@@ -7,7 +7,8 @@ import pytest
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.probe.answer import format_rdata
 from controllers.providers.cloudflare import codec as cloudflare
-from controllers.providers.hosted.zoneunit import snapshot as hosted
+from controllers.providers.hosted.zoneunit.content import Restrictions, build_content
+from controllers.providers.hosted.zoneunit.snapshot import build_desired
 from controllers.providers.route53 import codec as route53
 from ownership.entry import Marker, encode_marker, parse_marker
 from ownership.member import Https, Member, Srv, members_of
@@ -151,5 +152,6 @@ def test_srv_and_https_members_use_the_dnsweaver_fields() -> None:
 def test_hosted_dname_cannot_hide_a_name_server(name: str, served: bool) -> None:
     key = {"recordSetNamespace": "a", "recordSetName": "b", "observedGeneration": 1, "allowed": True}
     item = UnitRecordSet.model_validate({**key, "name": name, "type": "DNAME", "rdata": ["example.net."]})
-    desired = hosted.build_desired(item, Fqdn("example.com"))
-    assert bool(hosted.build_content([(desired,)], {}, False, frozenset({OwnerName("ns.dns")})).entries) == served
+    desired = build_desired(item, Fqdn("example.com"))
+    restrictions = Restrictions(name_servers=frozenset({OwnerName("ns.dns")}))
+    assert bool(build_content([(desired,)], {}, restrictions).entries) == served

@@ -23,7 +23,7 @@ from controllers.probe.delegation import DelegationResolver, system_resolvers
 from controllers.probe.round import Server
 from controllers.providers.hosted.dnssec.keys import secret_name
 from controllers.providers.hosted.dnssec.rollover import ParentDS
-from controllers.providers.hosted.zoneunit.publisher import owner_reference
+from controllers.providers.hosted.zoneunit.writer import owner_reference
 from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX, ControllerContext
 from controllers.runtime.controller import Channel, Controller, Requeue
 from kube.client import Client

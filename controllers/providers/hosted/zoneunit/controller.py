@@ -19,12 +19,12 @@ from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
 from controllers.providers.hosted.zoneunit.publisher import (
     EXPIRATION_ANNOTATION,
-    HostedZoneWriter,
     PublishResult,
     Signing,
     SnapshotPublisher,
+    ZoneCache,
 )
-from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION, DesiredRecordSets, SnapshotHistory, ZoneCache
+from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION, DesiredRecordSets, SnapshotHistory
 from controllers.providers.hosted.zoneunit.status import build_item_results, build_zone_result, compute_rollout
 from controllers.providers.hosted.zoneunit.view import (
     HostedInformers,
@@ -37,6 +37,7 @@ from controllers.providers.hosted.zoneunit.view import (
     gather,
 )
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
+from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.reporter import MAX_COOLDOWN_S, MIN_REQUEUE_S, StatusReporter

@@ -1,40 +1,42 @@
 """Publication of zone snapshots as HostedZone objects.
 
-Pages are written first, and writing the manifest commits the snapshot. Updates carry preconditions, so a
-concurrent change raises Conflict.
+Pages are written first, and writing the manifest commits the snapshot. Name servers therefore never see half of a change.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import Any, Final
+from typing import Final
 
-import orjson
 import structlog
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
-from controllers.api.group import GROUP, HOSTED_ZONES, ZONE_UNITS
-from controllers.api.patch import PatchOperation, resource_version_precondition
+from controllers.api.group import GROUP
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
 from controllers.providers.hosted.parameters import ZoneHeader, in_zone_name_servers, without_addresses
-from controllers.providers.hosted.zoneunit.snapshot import (
-    DesiredRecordSets,
-    PagePlan,
+from controllers.providers.hosted.zoneunit.content import (
+    CnameReplacementFinder,
+    ContentCache,
+    Restrictions,
     SnapshotContent,
+    aliasing_keys,
+    desired_entries,
+    needs_published,
+    reject_dangling_replacements,
+)
+from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
+from controllers.providers.hosted.zoneunit.serial import SerialAllocator
+from controllers.providers.hosted.zoneunit.snapshot import (
+    NO_REVISION,
+    DesiredRecordSet,
+    DesiredRecordSets,
     SnapshotEntries,
     SnapshotEntry,
     SnapshotHistory,
-    SnapshotLayout,
-    ZoneCache,
-    aliasing_keys,
-    build_layout,
-    desired_entries,
-    infer_page_count,
-    needs_base,
-    reject_dangling_replacements,
+    build_desired,
 )
 from controllers.providers.hosted.zoneunit.ttl_history import build_annotations
 from controllers.providers.hosted.zoneunit.view import (
@@ -44,224 +46,28 @@ from controllers.providers.hosted.zoneunit.view import (
     PageObject,
     PublishAction,
     PublishDecision,
-    parse_hosted_object,
 )
+from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter, ManifestPlan
+from controllers.providers.shared.reporter import Debouncer
+from controllers.providers.shared.view import ItemCache
 from controllers.runtime.metrics import DRIFT_REPAIRS
-from controllers.runtime.writes import Patch, run_concurrently, send_patch
-from kube.client import Client
+from controllers.runtime.writes import run_concurrently
 from kube.errors import AlreadyExists, Conflict, Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError
 from kube.mutation_cache import MutationCache
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, ServerState, Source
+from kube.objects import ObjectKey
+from zonemodel.hosted_zone import ServerState
 from zonemodel.name import Fqdn
 from zonemodel.rrset import RRset
-from zonemodel.snapshot import Snapshot, SnapshotError, assemble, next_serial, rrsets
-
-MAX_SERIAL_LEAD_S: Final = 3600
-"""A serial that is further ahead of the clock has jumped. A smaller lead comes from a burst of changes."""
-
-
-class SerialAllocator:
-    """An allocator of SOA serials that keep increasing when a domain is recreated or moves to another Zone.
-
-    Serials are based on Unix time, so each is remembered only until the clock passes it.
-    """
-
-    def __init__(self, wall_clock: Callable[[], datetime]) -> None:
-        self._wall_clock = wall_clock
-        self._newest: dict[str, int] = {}
-
-    def __len__(self) -> int:
-        return len(self._newest)
-
-    def next(self, domain: str, previous: int | None) -> int:
-        """Return a serial greater than `previous` and than any already allocated for the domain."""
-        now_s = int(self._wall_clock().timestamp())
-        serial = next_serial(previous, now_s)
-        newest = self._newest.pop(domain, None)
-        if newest is not None:
-            serial = next_serial(newest, serial)
-        self._prune(now_s)
-        self._newest[domain] = serial
-        return serial
-
-    def offset(self, serial: int, previous_offset: int | None) -> int | None:
-        """Return `spec.serialOffset`, which keeps Unix time plus the offset ahead of the serials that follow."""
-        offset = (serial - int(self._wall_clock().timestamp())) % 2**32
-        return offset if MAX_SERIAL_LEAD_S < (offset - (previous_offset or 0)) % 2**32 < 2**31 else previous_offset
-
-    def discarded_serial(self, manifest: ManifestObject, *, recovered: bool) -> int | None:
-        """Return the highest serial that a restore may have discarded, or None if `spec.serial` can stay.
-
-        Name servers reject an older serial and report theirs. If they lost their caches too, a restore looks like a
-        restart, so a `recovered` zone with secondaries is assumed to have changed once a second.
-        """
-        spec = manifest.spec
-        if (serial := spec.serial) is None:
-            return None
-        used = [
-            report.serial
-            for report in manifest.servers
-            if report.state is ServerState.REJECTED
-            and report.observed_generation == manifest.meta.generation
-            and report.digest
-            and (report.serial, report.digest) != (serial, spec.digest)
-        ]
-        if recovered and spec.transfer is not None and spec.transfer.allow:
-            used += [serial, int(self._wall_clock().timestamp()) + (spec.serial_offset or 0)]
-        leads = [lead for each in used if (lead := (each - serial) % 2**32) < 2**31 - 1]
-        return (serial + max(leads)) % 2**32 if leads else None
-
-    def _prune(self, now_s: int) -> None:
-        """Drop the oldest entries until reaching one that is still ahead of the clock."""
-        while self._newest:
-            domain, serial = next(iter(self._newest.items()))
-            if next_serial(serial, now_s) != now_s % 2**32:
-                return
-            del self._newest[domain]
-
-
-class HostedZoneWriter:
-    """API operations on HostedZones. Failures raise KubeError."""
-
-    def __init__(self, client: Client) -> None:
-        self._client = client
-
-    async def fetch(self, key: ObjectKey) -> dict[str, Any]:
-        """Fetch a HostedZone including its record sets, or raise NotFound."""
-        return await self._client.get(HOSTED_ZONES, name=key.name, namespace=key.namespace)
-
-    async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan) -> ObjectMeta:
-        """Create a page, or reuse an identical one. Raises KubeError if another object has its name."""
-        spec = {
-            "page": {
-                "zone": key.name,
-                "digest": page.digest,
-                "recordSets": [orjson.Fragment(entry.json) for entry in page.entries],
-            }
-        }
-        try:
-            obj = await self._client.create(HOSTED_ZONES, _build_object(key.namespace, page.name, owner, spec))
-        except AlreadyExists:
-            obj = await self.fetch(ObjectKey(key.namespace, page.name))
-            parsed = parse_hosted_object(obj)
-            if not isinstance(parsed, PageObject) or parsed.digest != page.digest:
-                raise _name_conflict_error(parsed) from None
-        return ObjectMeta.parse(obj)
-
-    async def publish(
-        self,
-        key: ObjectKey,
-        owner: ZoneUnit,
-        layout: SnapshotLayout,
-        serial: int,
-        previous: ManifestObject | None,
-        serial_offset: int | None,
-        annotations: Mapping[str, str],
-        soa_signatures: Sequence[str] = (),
-    ) -> ManifestObject:
-        """Create the manifest or replace `previous`. The snapshot's pages must already exist."""
-        spec = _build_spec(owner, layout, serial)
-        if soa_signatures:
-            spec["soaSignatures"] = soa_signatures
-        if serial_offset is not None:
-            spec["serialOffset"] = serial_offset
-        if previous is None:
-            obj = await self._create_manifest(
-                key, _build_object(key.namespace, key.name, owner, spec, annotations=annotations)
-            )
-        else:
-            operations = _build_replace_patch(previous, owner, spec)
-            operations.append({"op": "add", "path": "/metadata/annotations", "value": annotations})
-            try:
-                obj = await send_patch(self._client, Patch(HOSTED_ZONES, key, operations))
-            except NotFound as error:
-                raise Conflict(error.message, code=error.code, reason=error.reason) from error
-        parsed = parse_hosted_object(obj)
-        assert isinstance(parsed, ManifestObject), "a manifest must not have spec.page"
-        return parsed
-
-    async def _create_manifest(self, key: ObjectKey, manifest: Mapping[str, Any]) -> dict[str, Any]:
-        try:
-            return await self._client.create(HOSTED_ZONES, manifest)
-        except AlreadyExists:
-            parsed = parse_hosted_object(await self.fetch(key))
-            if isinstance(parsed, ManifestObject):
-                raise
-            raise _name_conflict_error(parsed) from None
-
-    async def delete(self, meta: ObjectMeta) -> None:
-        """Delete a HostedZone unless it has already been deleted or recreated."""
-        try:
-            await self._client.delete(HOSTED_ZONES, name=meta.name, namespace=meta.namespace, uid=meta.uid)
-        except (NotFound, Conflict):
-            return
-
-
-def _name_conflict_error(parsed: HostedObject) -> KubeError:
-    kind = f"a page of {parsed.zone_key}" if isinstance(parsed, PageObject) else f"the snapshot of {parsed.zone_key}"
-    return KubeError(f"HostedZone {parsed.meta.key} already exists and is {kind}")
-
-
-def _build_object(
-    namespace: str, name: str, owner: ZoneUnit, spec: Mapping[str, Any], **metadata: object
-) -> dict[str, Any]:
-    return {
-        "apiVersion": HOSTED_ZONES.api_version,
-        "kind": HOSTED_ZONES.kind,
-        "metadata": {"namespace": namespace, "name": name, "ownerReferences": [owner_reference(owner)], **metadata},
-        "spec": spec,
-    }
-
-
-def owner_reference(owner: ZoneUnit) -> dict[str, Any]:
-    return {
-        "apiVersion": ZONE_UNITS.api_version,
-        "kind": ZONE_UNITS.kind,
-        "name": owner.meta.name,
-        "uid": owner.meta.uid,
-        "controller": True,
-    }
-
-
-def _build_spec(owner: ZoneUnit, layout: SnapshotLayout, serial: int) -> dict[str, Any]:
-    header = layout.header
-    spec: dict[str, Any] = {
-        "domainName": header.domain_name,
-        "source": Source(name=owner.meta.name, uid=owner.meta.uid, generation=owner.meta.generation).dump(),
-        "serial": serial,
-        "soa": header.soa.dump(),
-        "nameServers": [server.dump() for server in header.name_servers],
-        "transfer": header.transfer.dump(),
-        "digest": layout.digest,
-    }
-    if layout.page_count:
-        spec["pages"] = [PageRef(name=page.name, digest=page.digest).dump() for page in layout.pages]
-    else:
-        spec["recordSets"] = [orjson.Fragment(entry.json) for entry in layout.inline]
-    return spec
-
-
-def _build_replace_patch(previous: ManifestObject, owner: ZoneUnit, spec: Mapping[str, Any]) -> list[PatchOperation]:
-    """Build a patch conditional on digest and serial, because server status updates change the resourceVersion."""
-    operations: list[PatchOperation] = [{"op": "test", "path": "/metadata/uid", "value": previous.meta.uid}]
-    if previous.spec.digest is None or previous.spec.serial is None:  # not written by this controller
-        operations = [resource_version_precondition(previous.meta.resource_version)]
-    else:
-        operations.append({"op": "test", "path": "/spec/digest", "value": previous.spec.digest})
-        operations.append({"op": "test", "path": "/spec/serial", "value": previous.spec.serial})
-    operations.append({"op": "replace", "path": "/spec", "value": spec})
-    if owner.meta.uid not in previous.meta.owner_uids:
-        operations.append({"op": "add", "path": "/metadata/ownerReferences", "value": [owner_reference(owner)]})
-    return operations
-
+from zonemodel.snapshot import rrsets
 
 _log = structlog.get_logger(__name__)
 
 STATE_ANNOTATION: Final = f"{GROUP}/dnssec-state"
 EXPIRATION_ANNOTATION: Final = f"{GROUP}/signature-expiration"
 MAX_MESSAGE_CHARS: Final = 512
-UNKNOWN_BASE: Final = condition_false(
+PUBLISH_DEBOUNCE_FACTOR: Final = 4
+MAX_PUBLISH_DEBOUNCE_S: Final = 0.5
+UNKNOWN_CONTENT: Final = condition_false(
     Reason.RECONCILE_ERROR,
     "Updates are paused because a page of the published snapshot is missing and may contain records to preserve.",
 )
@@ -297,6 +103,20 @@ class Signing:
         config, source, revision = self.published or (None, None, None)
         return revision if config == self.config and source is history else None
 
+    def record_publication(self, history: SnapshotHistory) -> None:
+        """Note that the latest revision in `history` has the signer's output."""
+        if self.signer is not None and self.revision_in(history) is None:
+            self.published = self.config, history, history.revision
+
+    def annotate(self, annotations: Mapping[str, str]) -> dict[str, str]:
+        """Return a manifest's annotations with the current signing state, which an unsigned zone does not have."""
+        others = {
+            key: text for key, text in annotations.items() if key not in (STATE_ANNOTATION, EXPIRATION_ANNOTATION)
+        }
+        if self.signer is None:
+            return others
+        return others | {STATE_ANNOTATION: self.state, EXPIRATION_ANNOTATION: str(self.signer.expiration_s)}
+
     async def sign(self, header: ZoneHeader, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         signer, self.signer = self.signer, None  # A signer that fails halfway must not be used again.
         if self.config is None or self.error:
@@ -306,6 +126,67 @@ class Signing:
         signed = await signer.sign(entries, now_s)
         self.signer, self.recovered = signer, ()
         return signed
+
+
+@dataclass(slots=True)
+class ZoneCache:
+    """Per-zone state kept between reconciles. It can be rebuilt from the API server."""
+
+    items: ItemCache[DesiredRecordSet] = field(default_factory=lambda: ItemCache(build_desired))
+    cname_replacements: CnameReplacementFinder = field(default_factory=CnameReplacementFinder)
+    content: ContentCache | None = None
+    layout: SnapshotLayout | None = None
+    history: SnapshotHistory | None = None
+    served_revision: int = NO_REVISION
+    unreferenced_since: dict[str, float] = field(default_factory=dict)
+    debouncer: Debouncer = field(default_factory=lambda: Debouncer(PUBLISH_DEBOUNCE_FACTOR, MAX_PUBLISH_DEBOUNCE_S))
+
+    def get_content(
+        self, parts: tuple[DesiredRecordSets, ...], published: SnapshotEntries, restrictions: Restrictions
+    ) -> SnapshotContent:
+        """Return the next snapshot's content, rebuilding only what has changed."""
+        if self.content is None or self.content.restrictions != restrictions:
+            self.content = ContentCache(restrictions)
+        return self.content.update(parts, published)
+
+    def forget_publication(self) -> None:
+        self.history = self.layout = self.content = None
+        self.unreferenced_since.clear()
+
+
+@dataclass(frozen=True, slots=True)
+class _Commit:
+    """A snapshot to commit, and how it relates to the existing manifest.
+
+    Attributes:
+        layout: The pages to write. Its `entries` lack the generated DNSSEC records, like those of `history`.
+        discarded_serial: The highest serial that a restore of the API server may have discarded, if any.
+    """
+
+    owner: ZoneUnit
+    layout: SnapshotLayout
+    signing: Signing
+    history: SnapshotHistory
+    existing: ManifestObject | None
+    discarded_serial: int | None
+
+    @property
+    def changes_content(self) -> bool:
+        if self.existing is None or self.existing.spec.serial is None:
+            return True
+        return self.existing.spec.digest != self.layout.digest
+
+    @property
+    def repairs_manifest(self) -> bool:
+        """Whether the manifest has lost its owner, or someone may have edited it without changing `spec.digest`."""
+        if self.existing is None:
+            return False
+        has_owner = self.owner.meta.uid in self.existing.meta.owner_uids
+        return not has_owner or not _is_intact(self.existing, self.history)
+
+    @property
+    def is_needed(self) -> bool:
+        return self.changes_content or self.repairs_manifest or self.discarded_serial is not None
 
 
 class SnapshotPublisher:
@@ -335,29 +216,26 @@ class SnapshotPublisher:
     ) -> PublishResult:
         """Publish the zone as far as `decision` allows. Raises KubeError for retryable failures."""
         history = await self._sync_history(view, decision, state, items, signing)
-        frozen = decision.action is not PublishAction.SERVE
-        hosts = in_zone_name_servers(decision.header) if decision.header is not None else frozenset()
-        if state.has_cname_replacement(items):
-            items = reject_dangling_replacements(items, history.entries or {}, Fqdn(main.spec.zone.domain_name), hosts)
-        if history.entries is None and needs_base(items, frozen, hosts):
-            return PublishResult(view.manifest, None, UNKNOWN_BASE)
-        if decision.action is PublishAction.WAIT:
-            content = SnapshotContent(history.entries or {}, ())
-        else:
-            content = state.get_content(items, history.entries or {}, frozen, hosts)
+        content = _select_content(main, decision, state, items, history.entries)
+        if content is None:
+            return PublishResult(view.manifest, None, UNKNOWN_CONTENT)
         if decision.header is None:
             return PublishResult(view.manifest, content, decision.programmed)
-        if signing.error and (view.manifest is None or view.manifest.spec.soa_signatures):
+        if signing.error and not _is_published_unsigned(view):
+            # The parent may have a DS record, and resolvers would then reject an unsigned zone.
             return PublishResult(view.manifest, content, signing.error)
-        # An alias that was published before the ZoneClass added a name server at its name takes precedence.
-        aliases = {owner for owner in hosts if any(key in content.entries for key in aliasing_keys(owner))}
-        header = without_addresses(decision.header, aliases)
-        entries = await signing.sign(header, content.entries, int(self._wall_clock().timestamp()))
-        layout = self._build_layout(view, header, entries, state)
+
+        header = _without_aliased_glue(decision.header, content.entries)
+        signed_entries = await signing.sign(header, content.entries, self._now_s())
+        page_count = state.layout.page_count if state.layout is not None else _published_page_count(view)
+        layout = build_layout(view.key.name, header, signed_entries, page_count, state.layout)
+
+        # During a burst of edits, several of them share one snapshot.
         started = self._clock()
         wait_s = state.debouncer.wait_s(started)
         if wait_s and layout.digest != history.digest:
             return PublishResult(view.manifest, content, wait_s=wait_s)
+
         try:
             manifest = await self._commit(view, main, replace(layout, entries=content.entries), history, signing)
         except (RetryableError, Conflict, AlreadyExists):
@@ -370,11 +248,11 @@ class SnapshotPublisher:
                 message=error.message,
             )
             return PublishResult(view.manifest, content, _publish_error_condition(error))
+
         if manifest is not view.manifest:
             state.debouncer.record_run(started, self._clock())
         state.layout = layout
-        if signing.signer and signing.revision_in(history) is None:
-            signing.published = signing.config, history, history.revision
+        signing.record_publication(history)
         return PublishResult(manifest, content, created=view.manifest is None)
 
     async def unpublish(self, view: HostedView, state: ZoneCache) -> int:
@@ -399,23 +277,28 @@ class SnapshotPublisher:
     ) -> float | None:
         """Delete unneeded pages and return the seconds until the next remaining one expires."""
         referenced = {ref.name for ref in manifest.spec.pages} if manifest is not None else set()
-        unreferenced = [page for name, page in view.pages.items() if name not in referenced]
-        state.unreferenced_since = {
-            page.meta.name: state.unreferenced_since.get(page.meta.name, now) for page in unreferenced
+        unreferenced_since = {
+            name: state.unreferenced_since.get(name, now) for name in view.pages if name not in referenced
         }
+        state.unreferenced_since = unreferenced_since
         history = state.history or SnapshotHistory()
-        expired: list[PageObject] = []
-        kept: list[PageObject] = []
-        for page in unreferenced:
-            age_s = now - state.unreferenced_since[page.meta.name]
-            last_referenced = history.last_referenced(page.meta.name)
+
+        unused: list[PageObject] = []
+        waits_s: list[float] = []
+        for name, since in unreferenced_since.items():
+            last_revision = history.last_referenced(name)
             # A page with no known reference may belong to a snapshot that another manager is about to publish.
-            is_expired = (last_referenced is not None and served_revision > last_referenced) or age_s >= retention_s
-            (expired if is_expired else kept).append(page)
-        await run_concurrently(self._writer.delete(page.meta) for page in expired)
-        for page in expired:
+            is_superseded = last_revision is not None and served_revision > last_revision
+            remaining_s = since + retention_s - now
+            if is_superseded or remaining_s <= 0:
+                unused.append(view.pages[name])
+            else:
+                waits_s.append(remaining_s)
+
+        await run_concurrently(self._writer.delete(page.meta) for page in unused)
+        for page in unused:
             self._mutations.forget(page.meta.key)
-        return min((state.unreferenced_since[page.meta.name] + retention_s - now for page in kept), default=None)
+        return min(waits_s, default=None)
 
     async def _sync_history(
         self,
@@ -426,125 +309,96 @@ class SnapshotPublisher:
         signing: Signing,
     ) -> SnapshotHistory:
         """Return the history, rebuilding it if it does not end with the published snapshot."""
-        manifest, history = view.manifest, state.history
-        if history is None or (manifest is not None and history.digest != manifest.spec.digest):
-            history = (
-                SnapshotHistory()
-                if manifest is None
-                else await self._recover_history(view, manifest, decision, items, signing)
+        manifest = view.manifest
+        if manifest is None:
+            # The history of a deleted manifest stays, because it has the serial and the records of blocked RecordSets.
+            state.history = state.history or SnapshotHistory()
+        elif state.history is None or state.history.digest != manifest.spec.digest:
+            entries = _entries_with_published_digest(view, manifest, decision.header, items)
+            if entries is None:
+                entries = await self._fetch_entries(manifest, signing)
+            state.layout = None
+            state.history = SnapshotHistory(
+                digest=manifest.spec.digest or "",
+                serial=manifest.spec.serial,
+                entries=entries,
+                page_names=frozenset(ref.name for ref in manifest.spec.pages),
+                seen_generation=manifest.meta.generation,
             )
-            state.history, state.layout = history, None
-        return history
+        return state.history
 
-    async def _recover_history(
-        self,
-        view: HostedView,
-        manifest: ManifestObject,
-        decision: PublishDecision,
-        items: tuple[DesiredRecordSets, ...],
-        signing: Signing,
-    ) -> SnapshotHistory:
-        spec = manifest.spec
-        entries: SnapshotEntries | None = desired_entries(items)
-        # Skip fetching the snapshot if the desired content has the published digest.
-        if (
-            decision.header is None
-            or entries is None
-            or spec.soa_signatures
-            or self._compute_digest(view, decision.header, entries) != spec.digest
-        ):
-            entries = await self._fetch_published_entries(view.key, spec, signing)
-        names = frozenset(ref.name for ref in spec.pages)
-        return SnapshotHistory(
-            digest=spec.digest or "",
-            serial=spec.serial,
-            entries=entries,
-            page_names=names,
-            seen_generation=manifest.meta.generation,
-        )
-
-    async def _fetch_published_entries(
-        self, key: ObjectKey, expected: HostedZoneSpec, signing: Signing
-    ) -> SnapshotEntries | None:
-        """Fetch the published entries, or return None if incomplete. Raises Conflict if the snapshot changed."""
-        try:
-            spec = HostedZoneSpec.model_validate((await self._writer.fetch(key))["spec"])
-        except NotFound as error:
-            raise Conflict(f"HostedZone {key} was deleted") from error
-        if spec.digest != expected.digest:
-            raise Conflict(f"HostedZone {key} has changed")
-        pages: dict[str, Page] = {}
-        try:
-            for ref in spec.pages:
-                page_spec = HostedZoneSpec.model_validate(
-                    (await self._writer.fetch(ObjectKey(key.namespace, ref.name)))["spec"]
-                )
-                if page_spec.page is not None:
-                    pages[ref.name] = page_spec.page
-            snapshot = assemble(spec, pages)
-        except (NotFound, SnapshotError) as error:
-            _log.warning("Published snapshot is incomplete", zone=str(key), error=str(error))
+    async def _fetch_entries(self, manifest: ManifestObject, signing: Signing) -> SnapshotEntries | None:
+        """Return the published entries, or None if they are damaged. `signing` gets the signatures to reuse."""
+        snapshot = await self._writer.fetch_snapshot(manifest)
+        if snapshot is None:
             return None
-        if not isinstance(snapshot, Snapshot):
-            return None
-        signing.recovered = rrsets(snapshot) if spec.soa_signatures else ()
+        signing.recovered = rrsets(snapshot) if manifest.spec.soa_signatures else ()
         entries = (SnapshotEntry.from_record(record) for record in snapshot.record_sets if not record.wire)
         return {entry.key: entry for entry in entries}
-
-    def _build_layout(
-        self, view: HostedView, header: ZoneHeader, entries: SnapshotEntries, state: ZoneCache
-    ) -> SnapshotLayout:
-        count = state.layout.page_count if state.layout is not None else _published_page_count(view)
-        return build_layout(view.key.name, header, entries, count, state.layout)
-
-    def _compute_digest(self, view: HostedView, header: ZoneHeader, entries: SnapshotEntries) -> str:
-        return build_layout(view.key.name, header, entries, _published_page_count(view), None).digest
 
     async def _commit(
         self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout, history: SnapshotHistory, signing: Signing
     ) -> ManifestObject:
-        existing, signer = view.manifest, signing.signer
-        await run_concurrently(
-            self._create_page(view.key, main, page) for page in layout.pages if not self._page_exists(view, page)
-        )
-        same = existing is not None and existing.spec.digest == layout.digest and existing.spec.serial is not None
-        intact = existing is not None and _is_intact(existing, history) and main.meta.uid in existing.meta.owner_uids
-        discarded = self._serials.discarded_serial(existing, recovered=history.generation is None) if existing else None
-        if existing is not None and same and intact and discarded is None:
-            history.uid, history.generation = existing.meta.uid, existing.meta.generation
+        """Write the missing pages and then, unless it is up to date, the manifest. Record the result in `history`."""
+        missing_pages = (page for page in layout.pages if not self._page_exists(view, page))
+        await run_concurrently(self._create_page(view.key, main, page) for page in missing_pages)
+
+        existing, discarded_serial = view.manifest, None
+        if existing is not None:
+            discarded_serial = self._serials.discarded_serial(existing, recovered=history.generation is None)
+        commit = _Commit(main, layout, signing, history, existing, discarded_serial)
+        if existing is not None and not commit.is_needed:
+            history.record_manifest(existing.meta, existing.spec.serial)
             if history.entries is not None:
                 history.entries = layout.entries  # They are equal, and identical entries are cheaper to compare.
             return existing
-        previous = existing.spec.serial if existing is not None else history.serial
-        domain = main.spec.zone.domain_name
-        if discarded is not None:
-            serial = self._serials.next(domain, discarded)
-        else:  # A new SOA signature is a change that secondaries must transfer.
-            serial = previous if same and previous is not None and not signer else self._serials.next(domain, previous)
-        minimum, previous_soa = layout.header.soa.min_serial, existing.spec.soa if existing else None
-        # A minimum applies only once, because serials wrap around and would eventually fall behind it again.
-        is_new = previous_soa is None or previous_soa.min_serial != minimum
-        if minimum is not None and is_new and 0 < (minimum - serial) % 2**32 < 2**31:
-            serial = self._serials.next(domain, minimum - 1)
-        offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
-        annotations = build_annotations(
-            existing, history.entries, layout, self._wall_clock(), restored=discarded is not None, signed=bool(signer)
-        )
-        annotations = {
-            key: text for key, text in annotations.items() if key not in (STATE_ANNOTATION, EXPIRATION_ANNOTATION)
-        }
-        if signer:
-            annotations |= {STATE_ANNOTATION: signing.state, EXPIRATION_ANNOTATION: str(signer.expiration_s)}
-        signatures = signer.sign_soa(serial, int(self._wall_clock().timestamp())) if signer else ()
-        manifest = await self._writer.publish(view.key, main, layout, serial, existing, offset, annotations, signatures)
+
+        plan = self._plan_manifest(commit)
+        is_repair = commit.repairs_manifest  # This compares with the history, which is about to change.
+        manifest = await self._writer.publish(view.key, main, plan, existing)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
-        history.uid, history.generation, history.serial = manifest.meta.uid, manifest.meta.generation, serial
-        if not same:
-            history.advance(layout.digest, serial, layout.entries, (page.name for page in layout.pages))
-        elif not intact:
+
+        history.record_manifest(manifest.meta, plan.serial)
+        if commit.changes_content:
+            history.advance(layout.digest, plan.serial, layout.entries, (page.name for page in layout.pages))
+        elif is_repair:
             DRIFT_REPAIRS.labels("hosted").inc()
             history.record_rewrite()
         return manifest
+
+    def _plan_manifest(self, commit: _Commit) -> ManifestPlan:
+        existing, signer = commit.existing, commit.signing.signer
+        serial = self._choose_serial(commit)
+        offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
+        annotations = build_annotations(
+            existing,
+            commit.history.entries,
+            commit.layout,
+            self._wall_clock(),
+            restored=commit.discarded_serial is not None,
+            signed=signer is not None,
+        )
+        soa_signatures = signer.sign_soa(serial, self._now_s()) if signer is not None else ()
+        return ManifestPlan(commit.layout, serial, offset, commit.signing.annotate(annotations), soa_signatures)
+
+    def _choose_serial(self, commit: _Commit) -> int:
+        domain = commit.owner.spec.zone.domain_name
+        published = commit.existing.spec if commit.existing is not None else None
+        previous = published.serial if published is not None else commit.history.serial
+        # Every write signs the SOA again, and a new signature is a change that secondaries must transfer.
+        changes_answers = commit.changes_content or commit.signing.signer is not None
+
+        if commit.discarded_serial is not None:
+            serial = self._serials.next(domain, commit.discarded_serial)
+        elif changes_answers or previous is None:
+            serial = self._serials.next(domain, previous)
+        else:
+            serial = previous
+        published_soa = published.soa if published is not None else None
+        return self._serials.apply_minimum(domain, serial, commit.layout.header.soa, published_soa)
+
+    def _now_s(self) -> int:
+        return int(self._wall_clock().timestamp())
 
     async def _create_page(self, key: ObjectKey, main: ZoneUnit, page: PagePlan) -> None:
         meta = await self._writer.create_page(key, main, page)
@@ -554,6 +408,55 @@ class SnapshotPublisher:
         key = ObjectKey(view.key.namespace, page.name)
         cached = view.pages.get(page.name)
         return self._mutations.latest(key, cached.meta if cached is not None else None, cached) is not None
+
+
+def _select_content(
+    main: ZoneUnit,
+    decision: PublishDecision,
+    state: ZoneCache,
+    items: tuple[DesiredRecordSets, ...],
+    published: SnapshotEntries | None,
+) -> SnapshotContent | None:
+    """Return the content to publish, or None if it depends on `published` entries that are unknown."""
+    restrictions = Restrictions(
+        frozen=decision.action is not PublishAction.SERVE,
+        name_servers=in_zone_name_servers(decision.header) if decision.header is not None else frozenset(),
+    )
+    if state.cname_replacements.has_any(items):
+        items = reject_dangling_replacements(items, published or {}, Fqdn(main.spec.zone.domain_name), restrictions)
+    if published is None:
+        if needs_published(items, restrictions):
+            return None
+        published = {}
+    if decision.action is PublishAction.WAIT:
+        return SnapshotContent(published, ())  # The items are incomplete, so a missing one is not a deletion.
+    return state.get_content(items, published, restrictions)
+
+
+def _without_aliased_glue(header: ZoneHeader, entries: SnapshotEntries) -> ZoneHeader:
+    """Drop the addresses of name servers whose name is an alias in `entries`, since a zone cannot have both.
+
+    Such a CNAME or DNAME was published before the ZoneClass added the name server, so it takes precedence.
+    """
+    aliased = {name for name in in_zone_name_servers(header) if any(key in entries for key in aliasing_keys(name))}
+    return without_addresses(header, aliased)
+
+
+def _is_published_unsigned(view: HostedView) -> bool:
+    return view.manifest is not None and not view.manifest.spec.soa_signatures
+
+
+def _entries_with_published_digest(
+    view: HostedView, manifest: ManifestObject, header: ZoneHeader | None, items: tuple[DesiredRecordSets, ...]
+) -> SnapshotEntries | None:
+    """Return the desired entries if they are the published ones. This saves fetching most zones after a restart."""
+    if header is None:
+        return None
+    if manifest.spec.soa_signatures:
+        return None  # The digest covers the signatures, which only the snapshot has.
+    entries = desired_entries(items)
+    layout = build_layout(view.key.name, header, entries, _published_page_count(view), None)
+    return entries if layout.digest == manifest.spec.digest else None
 
 
 def _is_intact(manifest: ManifestObject, history: SnapshotHistory) -> bool:

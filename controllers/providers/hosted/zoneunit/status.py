@@ -11,13 +11,12 @@ from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, ConditionStatus, Reason, condition_false
 from controllers.api.replacement import replacement_blocked
+from controllers.providers.hosted.zoneunit.content import Disposition, SnapshotContent
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
     DesiredRecordSet,
     DesiredRecordSets,
-    Disposition,
-    SnapshotContent,
     SnapshotHistory,
     changed_keys,
 )

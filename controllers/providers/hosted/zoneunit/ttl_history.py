@@ -9,7 +9,8 @@ from typing import Final
 from pydantic import ValidationError
 
 from controllers.api.group import GROUP
-from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, SnapshotLayout, changed_keys
+from controllers.providers.hosted.zoneunit.layout import SnapshotLayout
+from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, changed_keys
 from controllers.providers.hosted.zoneunit.view import ManifestObject
 from controllers.providers.shared.ttl_history import (
     ANY_ADDRESS,

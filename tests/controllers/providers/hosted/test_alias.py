@@ -88,7 +88,7 @@ async def test_unfinished_cname_chain_is_not_an_empty_answer() -> None:
     assert "incomplete" in lookups[RecordType.AAAA].error
 
 
-@pytest.mark.parametrize("terminating", [True, False], ids=["handover", "restore"])
+@pytest.mark.parametrize("terminating", [True, False], ids=["replacement", "restore"])
 async def test_cname_stays_until_its_replacement_has_addresses(
     env: Harness, monkeypatch: pytest.MonkeyPatch, terminating: bool
 ) -> None:

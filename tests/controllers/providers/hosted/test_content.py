@@ -6,14 +6,14 @@ from typing import Any
 
 import pytest
 
-from controllers.providers.hosted.zoneunit.snapshot import (
-    DEFAULT_TTL_S,
+from controllers.providers.hosted.zoneunit.content import (
     Disposition,
-    RecordKey,
+    Restrictions,
     build_content,
-    needs_base,
+    needs_published,
     reject_dangling_replacements,
 )
+from controllers.providers.hosted.zoneunit.snapshot import DEFAULT_TTL_S, RecordKey
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, single_item
 from tests.controllers.providers.hosted.harness import item
 from zonemodel.name import OwnerName
@@ -22,6 +22,7 @@ from zonemodel.records import RecordType
 WWW = RecordKey("www", RecordType.A)
 OLD = single_item(item("www", "192.0.2.1")).entry
 assert OLD is not None
+OPEN, FROZEN = Restrictions(), Restrictions(frozen=True)
 
 
 @pytest.mark.parametrize(
@@ -45,7 +46,7 @@ def test_item_state_determines_disposition_and_served_address(
     spec: dict[str, Any], served_before: bool, frozen: bool, disposition: Disposition, address: str | None
 ) -> None:
     assert OLD is not None
-    content = build_content([build_items(spec)], {WWW: OLD} if served_before else {}, frozen)
+    content = build_content([build_items(spec)], {WWW: OLD} if served_before else {}, Restrictions(frozen))
     assert content.dispositions == ((disposition,),)
     entry = content.entries.get(WWW)
     body = entry.record.a if entry is not None else None
@@ -53,7 +54,7 @@ def test_item_state_determines_disposition_and_served_address(
 
 
 ALIAS = RecordKey("ns1", RecordType.CNAME)
-HOSTS = frozenset({OwnerName("ns1")})
+HOSTS = Restrictions(name_servers=frozenset({OwnerName("ns1")}))
 
 
 def alias(target: str, **more: Any) -> dict[str, Any]:
@@ -71,7 +72,7 @@ def alias(target: str, **more: Any) -> dict[str, Any]:
     ],
 )
 def test_cname_at_name_server_name_is_not_published(spec: dict[str, Any], disposition: Disposition) -> None:
-    content = build_content([build_items(spec)], {}, False, HOSTS)
+    content = build_content([build_items(spec)], {}, HOSTS)
     assert content.dispositions == ((disposition,),)
     assert ALIAS not in content.entries
 
@@ -80,15 +81,15 @@ def test_published_cname_is_kept_when_name_server_takes_its_name() -> None:
     old = single_item(alias("old.test")).entry
     assert old is not None
     items = build_items(alias("new.test"))
-    assert needs_base([items], False, HOSTS)
-    content = build_content([items], {ALIAS: old}, False, HOSTS)
+    assert needs_published([items], HOSTS)
+    content = build_content([items], {ALIAS: old}, HOSTS)
     assert content.dispositions == ((Disposition.CNAME_AT_NAME_SERVER,),)
     assert content.entries == {ALIAS: old}
 
 
 def test_first_of_duplicate_record_sets_is_served() -> None:
     content = build_content(
-        [build_items(item("www", claim="a")), build_items(item("www", "192.0.2.9", claim="b"))], {}, False
+        [build_items(item("www", claim="a")), build_items(item("www", "192.0.2.9", claim="b"))], {}, OPEN
     )
     assert content.dispositions == ((Disposition.SERVED,), (Disposition.DUPLICATE,))
     assert content.entries == {WWW: OLD}
@@ -96,12 +97,12 @@ def test_first_of_duplicate_record_sets_is_served() -> None:
 
 def test_terminating_record_set_does_not_block_its_replacement() -> None:
     items = build_items(item("www", claim="a", deletionRequested=True), item("www", "192.0.2.9", claim="b"))
-    assert build_content([items], {}, False).dispositions == ((Disposition.DELETING, Disposition.SERVED),)
+    assert build_content([items], {}, OPEN).dispositions == ((Disposition.DELETING, Disposition.SERVED),)
 
 
 def test_record_without_zone_unit_item_is_removed() -> None:
     assert OLD is not None
-    assert build_content([build_items()], {WWW: OLD}, True).entries == {}
+    assert build_content([build_items()], {WWW: OLD}, FROZEN).entries == {}
 
 
 @pytest.mark.parametrize(
@@ -117,7 +118,7 @@ def test_record_without_zone_unit_item_is_removed() -> None:
 def test_previous_snapshot_is_needed_only_when_updates_are_blocked(
     spec: dict[str, Any], frozen: bool, needed: bool
 ) -> None:
-    assert needs_base([build_items(spec)], frozen) is needed
+    assert needs_published([build_items(spec)], Restrictions(frozen)) is needed
 
 
 @pytest.mark.parametrize(
@@ -149,7 +150,7 @@ def test_entry_drops_other_types_and_defaults_ttl() -> None:
 def test_invalid_replacement_keeps_the_old_records_unless_it_is_disallowed(allowed: bool) -> None:
     assert OLD is not None
     new = {**item("www", "256.0.2.2", allowed=allowed), "recordSetName": "new"}
-    content = build_content([build_items(item("www", deletionRequested=True), new)], {WWW: OLD}, False)
+    content = build_content([build_items(item("www", deletionRequested=True), new)], {WWW: OLD}, OPEN)
     assert content.entries == ({WWW: OLD} if allowed else {})
     assert [each.name for each in content.blockers.values()] == (["new"] if allowed else [])
 
@@ -163,16 +164,16 @@ def test_invalid_replacement_keeps_the_old_records_while_another_type_is_replace
         {**ipv6, "recordSetName": "old-ipv6", "deletionRequested": True},
         {**ipv6, "recordSetName": "new-ipv6"},
     )
-    entries = build_content([items], {WWW: OLD}, False).entries
+    entries = build_content([items], {WWW: OLD}, OPEN).entries
     assert (entries.get(WWW), len(entries)) == (OLD, 2)
 
 
 def test_frozen_zone_keeps_records_that_have_a_replacement() -> None:
     assert OLD is not None
     items = build_items(item("www", claim="a", deletionRequested=True), item("www", "192.0.2.9", claim="b"))
-    assert build_content([items], {WWW: OLD}, True).entries == {WWW: OLD}
-    replaced = build_content([items], {WWW: OLD}, False).entries
-    assert not build_content([items], replaced, True).blockers
+    assert build_content([items], {WWW: OLD}, FROZEN).entries == {WWW: OLD}
+    replaced = build_content([items], {WWW: OLD}, OPEN).entries
+    assert not build_content([items], replaced, FROZEN).blockers
 
 
 @pytest.mark.parametrize("target", ["host", "x.wild", "x.sub", "out", "ns1", "missing", "www", "text", "wild"])
@@ -187,8 +188,6 @@ def test_cname_replaces_addresses_only_if_it_can_resolve(target: str) -> None:
         item("out", type="CNAME", cname={"target": "example.net"}),
         item("text", type="TXT", txt={"values": ["x"]}),
     )
-    entries = build_content(
-        reject_dangling_replacements((items,), {WWW: OLD}, DOMAIN, HOSTS), {WWW: OLD}, False
-    ).entries
+    entries = build_content(reject_dangling_replacements((items,), {WWW: OLD}, DOMAIN, HOSTS), {WWW: OLD}, OPEN).entries
     expected = "A" if target in ("missing", "www", "text", "wild") else "CNAME"
     assert [key.type for key in entries if key.name == "www"] == [expected]

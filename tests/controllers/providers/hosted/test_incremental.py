@@ -9,14 +9,13 @@ import pytest
 
 from controllers.api.condition import ACCEPTED, PROGRAMMED
 from controllers.api.zone_unit import ZoneUnitStatus
-from controllers.providers.hosted.zoneunit.publisher import PublishResult
+from controllers.providers.hosted.zoneunit.content import Restrictions, build_content
+from controllers.providers.hosted.zoneunit.layout import build_layout
+from controllers.providers.hosted.zoneunit.publisher import PublishResult, ZoneCache
 from controllers.providers.hosted.zoneunit.snapshot import (
     DesiredRecordSet,
     DesiredRecordSets,
     SnapshotHistory,
-    ZoneCache,
-    build_content,
-    build_layout,
     changed_keys,
 )
 from controllers.providers.hosted.zoneunit.status import PENDING, RolloutStatus, build_item_results
@@ -49,9 +48,9 @@ def test_incremental_publication_equals_full_publication(seed: int, monkeypatch:
     for step in range(1, 250):
         if rng.random() < 0.7:
             parts[rng.randrange(PARTS)] = tuple(random_item(rng, f"r{step}-{each}") for each in range(rng.randrange(4)))
-        base, frozen = history.entries or {}, step % 50 > 44
-        content = cache.get_content(tuple(parts), base, frozen, frozenset())
-        assert content == build_content(parts, base, frozen)
+        base, restrictions = history.entries or {}, Restrictions(frozen=step % 50 > 44)
+        content = cache.get_content(tuple(parts), base, restrictions)
+        assert content == build_content(parts, base, restrictions)
         assert sorted(changed_keys(base, content.entries)) == sorted(changed_keys(base, dict(content.entries)))
         if rng.random() < 0.8:
             arguments = ("zone", header(), content.entries, layout.page_count)

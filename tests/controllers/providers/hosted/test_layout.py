@@ -7,12 +7,8 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from controllers.providers.hosted.zoneunit.snapshot import (
-    SnapshotLayout,
-    build_layout,
-    desired_entries,
-    infer_page_count,
-)
+from controllers.providers.hosted.zoneunit.content import desired_entries
+from controllers.providers.hosted.zoneunit.layout import SnapshotLayout, build_layout, infer_page_count
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, header
 from tests.controllers.providers.hosted.harness import item
 from tests.effort import effort

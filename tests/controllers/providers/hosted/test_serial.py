@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from controllers.providers.hosted.zoneunit.publisher import SerialAllocator
+from controllers.providers.hosted.zoneunit.serial import SerialAllocator
 
 START = datetime(2026, 11, 30, 12, tzinfo=UTC)
 START_S = int(START.timestamp())

@@ -1,0 +1,186 @@
+"""API operations on HostedZone objects. Updates carry preconditions, so a concurrent change raises Conflict."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import orjson
+import structlog
+
+from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
+from controllers.api.patch import PatchOperation, resource_version_precondition
+from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout
+from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject, PageObject, parse_hosted_object
+from controllers.runtime.writes import Patch, send_patch
+from kube.client import Client
+from kube.errors import AlreadyExists, Conflict, KubeError, NotFound
+from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, Source
+from zonemodel.snapshot import Snapshot, SnapshotError, assemble
+
+_log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class ManifestPlan:
+    """The content of a manifest. Only `layout` is covered by the snapshot's digest."""
+
+    layout: SnapshotLayout
+    serial: int
+    serial_offset: int | None
+    annotations: Mapping[str, str]
+    soa_signatures: Sequence[str]
+
+
+class HostedZoneWriter:
+    """API operations on HostedZones. Failures raise KubeError."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+
+    async def fetch(self, key: ObjectKey) -> dict[str, Any]:
+        """Fetch a HostedZone including its record sets, or raise NotFound."""
+        return await self._client.get(HOSTED_ZONES, name=key.name, namespace=key.namespace)
+
+    async def fetch_snapshot(self, manifest: ManifestObject) -> Snapshot | None:
+        """Fetch a manifest's snapshot, or return None if it is damaged. Raises Conflict if the manifest has changed."""
+        key = manifest.meta.key
+        try:
+            spec = await self._fetch_spec(key)
+        except NotFound as error:
+            raise Conflict(f"HostedZone {key} was deleted") from error
+        if spec.digest != manifest.spec.digest:
+            raise Conflict(f"HostedZone {key} has changed")
+        try:
+            pages: dict[str, Page] = {}
+            for ref in spec.pages:
+                page = (await self._fetch_spec(ObjectKey(key.namespace, ref.name))).page
+                if page is not None:
+                    pages[ref.name] = page
+            snapshot = assemble(spec, pages)
+        except (NotFound, SnapshotError) as error:
+            _log.warning("Published snapshot is incomplete", zone=str(key), error=str(error))
+            return None
+        return snapshot if isinstance(snapshot, Snapshot) else None
+
+    async def _fetch_spec(self, key: ObjectKey) -> HostedZoneSpec:
+        return HostedZoneSpec.model_validate((await self.fetch(key))["spec"])
+
+    async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan) -> ObjectMeta:
+        """Create a page, or reuse an identical one. Raises KubeError if another object has its name."""
+        spec = {
+            "page": {
+                "zone": key.name,
+                "digest": page.digest,
+                "recordSets": [orjson.Fragment(entry.json) for entry in page.entries],
+            }
+        }
+        try:
+            obj = await self._client.create(HOSTED_ZONES, _build_object(key.namespace, page.name, owner, spec))
+        except AlreadyExists:
+            obj = await self.fetch(ObjectKey(key.namespace, page.name))
+            parsed = parse_hosted_object(obj)
+            if not isinstance(parsed, PageObject) or parsed.digest != page.digest:
+                raise _name_conflict_error(parsed) from None
+        return ObjectMeta.parse(obj)
+
+    async def publish(
+        self, key: ObjectKey, owner: ZoneUnit, plan: ManifestPlan, previous: ManifestObject | None
+    ) -> ManifestObject:
+        """Create the manifest or replace `previous`. The snapshot's pages must already exist."""
+        spec, annotations = _build_spec(owner, plan), plan.annotations
+        if previous is None:
+            obj = await self._create_manifest(
+                key, _build_object(key.namespace, key.name, owner, spec, annotations=annotations)
+            )
+        else:
+            operations = _build_replace_patch(previous, owner, spec)
+            operations.append({"op": "add", "path": "/metadata/annotations", "value": annotations})
+            try:
+                obj = await send_patch(self._client, Patch(HOSTED_ZONES, key, operations))
+            except NotFound as error:
+                raise Conflict(error.message, code=error.code, reason=error.reason) from error
+        parsed = parse_hosted_object(obj)
+        assert isinstance(parsed, ManifestObject), "a manifest must not have spec.page"
+        return parsed
+
+    async def _create_manifest(self, key: ObjectKey, manifest: Mapping[str, Any]) -> dict[str, Any]:
+        try:
+            return await self._client.create(HOSTED_ZONES, manifest)
+        except AlreadyExists:
+            parsed = parse_hosted_object(await self.fetch(key))
+            if isinstance(parsed, ManifestObject):
+                raise
+            raise _name_conflict_error(parsed) from None
+
+    async def delete(self, meta: ObjectMeta) -> None:
+        """Delete a HostedZone unless it has already been deleted or recreated."""
+        try:
+            await self._client.delete(HOSTED_ZONES, name=meta.name, namespace=meta.namespace, uid=meta.uid)
+        except (NotFound, Conflict):
+            return
+
+
+def _name_conflict_error(parsed: HostedObject) -> KubeError:
+    kind = f"a page of {parsed.zone_key}" if isinstance(parsed, PageObject) else f"the snapshot of {parsed.zone_key}"
+    return KubeError(f"HostedZone {parsed.meta.key} already exists and is {kind}")
+
+
+def _build_object(
+    namespace: str, name: str, owner: ZoneUnit, spec: Mapping[str, Any], **metadata: object
+) -> dict[str, Any]:
+    return {
+        "apiVersion": HOSTED_ZONES.api_version,
+        "kind": HOSTED_ZONES.kind,
+        "metadata": {"namespace": namespace, "name": name, "ownerReferences": [owner_reference(owner)], **metadata},
+        "spec": spec,
+    }
+
+
+def owner_reference(owner: ZoneUnit) -> dict[str, Any]:
+    return {
+        "apiVersion": ZONE_UNITS.api_version,
+        "kind": ZONE_UNITS.kind,
+        "name": owner.meta.name,
+        "uid": owner.meta.uid,
+        "controller": True,
+    }
+
+
+def _build_spec(owner: ZoneUnit, plan: ManifestPlan) -> dict[str, Any]:
+    layout, header = plan.layout, plan.layout.header
+    spec: dict[str, Any] = {
+        "domainName": header.domain_name,
+        "source": Source(name=owner.meta.name, uid=owner.meta.uid, generation=owner.meta.generation).dump(),
+        "serial": plan.serial,
+        "soa": header.soa.dump(),
+        "nameServers": [server.dump() for server in header.name_servers],
+        "transfer": header.transfer.dump(),
+        "digest": layout.digest,
+    }
+    if plan.soa_signatures:
+        spec["soaSignatures"] = plan.soa_signatures
+    if plan.serial_offset is not None:
+        spec["serialOffset"] = plan.serial_offset
+    if layout.page_count:
+        spec["pages"] = [PageRef(name=page.name, digest=page.digest).dump() for page in layout.pages]
+    else:
+        spec["recordSets"] = [orjson.Fragment(entry.json) for entry in layout.inline]
+    return spec
+
+
+def _build_replace_patch(previous: ManifestObject, owner: ZoneUnit, spec: Mapping[str, Any]) -> list[PatchOperation]:
+    """Build a patch conditional on digest and serial, because server status updates change the resourceVersion."""
+    operations: list[PatchOperation] = [{"op": "test", "path": "/metadata/uid", "value": previous.meta.uid}]
+    if previous.spec.digest is None or previous.spec.serial is None:  # not written by this controller
+        operations = [resource_version_precondition(previous.meta.resource_version)]
+    else:
+        operations.append({"op": "test", "path": "/spec/digest", "value": previous.spec.digest})
+        operations.append({"op": "test", "path": "/spec/serial", "value": previous.spec.serial})
+    operations.append({"op": "replace", "path": "/spec", "value": spec})
+    if owner.meta.uid not in previous.meta.owner_uids:
+        operations.append({"op": "add", "path": "/metadata/ownerReferences", "value": [owner_reference(owner)]})
+    return operations
