@@ -9,7 +9,7 @@ import pytest
 
 from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.record_set import RecordSet
-from controllers.api.zone import Zone
+from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.declaration.authority import ZoneDirectory, domain_keys
 from controllers.core.zoneunit.compose import Composition, compose
@@ -81,6 +81,11 @@ class Cluster:
         claim = build.record_set(f"r{len(self.records)}", name, namespace=namespace, metadata=metadata, **spec)
         self.records[claim.key] = claim
         return self._reconcile(key(zone)).record_results[claim.key].reason
+
+    def report(self, zone: str, status: str, reason: str) -> None:
+        """Store a Zone's Accepted condition."""
+        reported = ZoneStatus.model_validate({"conditions": [build.condition("Accepted", status, reason)]})
+        self.zones[key(zone)] = replace(self.zones[key(zone)], status=reported)
 
     def world(self) -> ClusterState:
         providers = {build.provider().key: build.provider()}
@@ -301,3 +306,70 @@ def test_child_zone_is_protected_from_foreign_dname_and_ds(cluster: Cluster) -> 
     assert cluster.record("b old DNAME") == "NotAllowedByZone"
     assert cluster.record("c old DNAME") == OK
     assert cluster.zone("b/x.old.example.com") != OK
+
+
+@pytest.mark.parametrize(("earlier", "reason"), [(DENIED, DENIED), ("NotAllowedByZoneClass", OK)])
+def test_denied_zone_stays_denied_after_the_holder_is_deleted(cluster: Cluster, earlier: str, reason: str) -> None:
+    cluster.declare(PARENT)
+    cluster.report(PARENT, "False", earlier)
+    assert cluster.reason(PARENT) == reason
+
+
+@pytest.mark.parametrize("zone", [CHILD, "a/twin"])
+def test_denied_zone_is_accepted_once_the_holder_allows_it(cluster: Cluster, zone: str) -> None:
+    cluster.zone(PARENT, "b team NS")
+    cluster.declare(zone, domainName="team.example.com" if zone == CHILD else "example.com")
+    cluster.report(zone, "False", DENIED)
+    assert cluster.reason(zone) == OK
+
+
+@pytest.mark.parametrize(
+    ("status", "reported", "reason"),
+    [("Unknown", "Reconciling", "Reconciling"), ("Unknown", "ReconcileError", OK), ("False", "InvalidAdoption", OK)],
+)
+def test_zone_waits_only_for_an_older_zone_that_can_succeed(
+    cluster: Cluster, status: str, reported: str, reason: str
+) -> None:
+    cluster.declare(PARENT)
+    cluster.report(PARENT, status, reported)
+    assert cluster.zone(CHILD) == reason
+
+
+def test_zone_does_not_wait_for_a_terminating_zone(cluster: Cluster) -> None:
+    cluster.declare(PARENT)
+    old = cluster.zones[key(PARENT)]
+    cluster.zones[old.key] = replace(old, meta=replace(old.meta, deletion_timestamp=build.NOW))
+    assert cluster.zone(CHILD) == OK
+
+
+def test_child_zone_may_hide_its_own_namespaces_records(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b .* A NS")
+    assert (cluster.record("b www.team"), cluster.zone(CHILD)) == (OK, OK)
+
+
+@pytest.mark.parametrize("record", ["c @", "c other ns.test", "c old DNAME"])
+def test_child_zone_ignores_records_that_do_not_redirect_its_name(cluster: Cluster, record: str) -> None:
+    cluster.zone(PARENT, "b team NS", "c .* A NS DNAME")
+    assert (cluster.record(record), cluster.zone(CHILD)) == (OK, OK)
+
+
+@pytest.mark.parametrize(("child", "reason"), [("a/team.example.com", OK), (CHILD, DENIED)])
+def test_only_owners_child_zone_may_hide_revoked_records(cluster: Cluster, child: str, reason: str) -> None:
+    cluster.zone(PARENT, "c .* A")
+    cluster.record("c db.team")
+    cluster.zone(PARENT, "b team NS")
+    assert cluster.zone(child) == reason
+
+
+@pytest.mark.parametrize(
+    ("record", "reason"), [("b team ns.test", OK), ("c team ns.test", CONFLICT), ("c other ns.test", OK)]
+)
+def test_delegation_cannot_hide_another_namespaces_child_zone(cluster: Cluster, record: str, reason: str) -> None:
+    cluster.zone(PARENT, "b .* NS", "c .* NS")
+    assert cluster.zone("b/x.team.example.com") == OK
+    assert cluster.record(record) == reason
+
+
+def test_zone_owner_may_mask_a_foreign_wildcard(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b [*] A")
+    assert (cluster.record("b *"), cluster.record("a x.www")) == (OK, OK)

@@ -297,3 +297,17 @@ def test_status_names_third_party_finalizers_that_block_deletion() -> None:
         reported = replace(stored, status=stored.status.model_copy(update={"zone": failed}))
         after = project_zone(zone(deleting()), None, [reported], (), NOW, blocked_reason=kept).status
         assert [each.reason for each in after.conditions] == [reason, reason]
+
+
+def test_result_for_an_earlier_generation_of_the_class_is_not_used() -> None:
+    stored, accepted = units(compose(inputs()), metadata=deleting()), zone_class()
+    edited = replace(accepted, meta=replace(accepted.meta, generation=2))
+    assert reported(compose(inputs(zone_class=edited))) == (UNKNOWN, Reason.ZONE_CLASS_NOT_RESOLVED)
+    explanation = deletion_blocked_reason(inputs(zone=zone(deleting()), units=stored, zone_class=edited))
+    assert "has not been reconciled" in explanation
+
+
+def test_deletion_that_makes_progress_is_not_reported_as_blocked() -> None:
+    assert deletion_blocked_reason(inputs(zone=zone(deleting()))) == ""
+    stored = units(compose(inputs()), metadata=deleting())
+    assert deletion_blocked_reason(inputs(zone=zone(deleting(finalizers=["example.com/backup"])), units=stored)) == ""
