@@ -87,16 +87,16 @@ class ZoneDirectory:
         return self._units(zone.spec.domain_name).get(zone.key)
 
     def _admission_errors(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
-        domain, namespace = zone.spec.domain_name, zone.meta.namespace
+        """Yield the reasons why a Zone without a ZoneUnit cannot acquire its domain, the most final one first."""
+        domain = zone.spec.domain_name
         holders = self._holders(domain)
-        accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-        if not holders and not refs and accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY:
+        if not holders and not refs and _was_denied(zone):
             # Otherwise a denied Zone would take the name as soon as the owner deletes its Zone in order to re-create it.
             yield _denied(
                 f"The Zone that held {domain} was deleted. To claim the domain, delete and re-create this Zone."
             )
         for holder in holders:
-            if holder.meta.namespace != namespace:
+            if holder.meta.namespace != zone.meta.namespace:
                 yield _denied(f"Zone {_zone_key(holder)} already holds {domain}. Ask its owner for a grant instead.")
         yield from self._missing_consent(zone, refs)
         for parent in self._parents(domain, refs):
@@ -105,13 +105,17 @@ class ZoneDirectory:
                     f"{domain} overlaps RecordSet {item.key} ({item.type} at {item.name}) in Zone {_zone_key(parent)}. "
                     "Ask its owner to delete that RecordSet, or use another domain."
                 )
-        for key in overlap_keys(domain):
+        for rival in self._earlier_rivals(zone):
+            yield condition_unknown(Reason.RECONCILING, f"Waiting for the older Zone {rival.key}, which overlaps it.")
+
+    def _earlier_rivals(self, zone: Zone) -> Iterator[Zone]:
+        """Yield other namespaces' overlapping Zones that are about to be admitted before this one."""
+        for key in overlap_keys(zone.spec.domain_name):
             for other in self.zones_at(key):
-                earlier = other.meta.namespace != namespace and admission_order(other) < admission_order(zone)
-                if earlier and self._is_pending(other):
-                    yield condition_unknown(
-                        Reason.RECONCILING, f"Waiting for the older Zone {other.key}, which overlaps it."
-                    )
+                if other.meta.namespace == zone.meta.namespace:
+                    continue
+                if admission_order(other) < admission_order(zone) and self._is_pending(other):
+                    yield other
 
     def _missing_consent(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
         """Check every link between a Zone and its topmost recorded ancestor."""
@@ -121,9 +125,11 @@ class ZoneDirectory:
             for parent in self._parents(child.spec.domain_name, child_refs):
                 if not (result := self._consent(child, parent)).accepted:
                     yield result
-                if parent.key not in seen and (claim := self.zone(_zone_key(parent))) is not None:
-                    seen.add(parent.key)
-                    links.append((claim, parent.spec.zone.parent_refs or ()))
+                if parent.key in seen:
+                    continue  # A domain can have several Zones, so several links can lead to one ancestor.
+                seen.add(parent.key)
+                if (parent_zone := self.zone(_zone_key(parent))) is not None:
+                    links.append((parent_zone, parent.spec.zone.parent_refs or ()))
 
     def _consent(self, child: Zone, parent: ZoneUnit) -> ConditionResult:
         namespace, name = child.meta.namespace, _relative(child.spec.domain_name, parent.spec.zone.domain_name)
@@ -154,15 +160,18 @@ class ZoneDirectory:
     def _conflicting_items(self, child: Zone, parent: ZoneUnit) -> Iterator[UnitRecordSet]:
         """Yield other namespaces' records that the child would hide, and their delegations that it would bypass."""
         name = _relative(child.spec.domain_name, parent.spec.zone.domain_name)
-        delegated = self._delegation(parent, name) is not None
-        same_owner = child.meta.namespace == parent.meta.namespace
+        is_delegated = self._delegation(parent, name) is not None
+        owns_parent = child.meta.namespace == parent.meta.namespace
         for item in self._items(parent):
-            if item.record_set_namespace == child.meta.namespace or (same_owner and not item.allowed):
+            if item.record_set_namespace == child.meta.namespace:
                 continue
-            if is_at_or_below(item.name, name):
-                if not delegated and not (same_owner and self._will_move(item, child, name)):
-                    yield item
-            elif item.type in (RecordType.NS, RecordType.DNAME) and item.name in (*ancestors(name), APEX):
+            if owns_parent and not item.allowed:
+                continue  # The owner has revoked the grant for this record.
+            if item.type in (RecordType.NS, RecordType.DNAME) and item.name in (*ancestors(name), APEX):
+                yield item
+            if is_delegated or not is_at_or_below(item.name, name):
+                continue  # The record is hidden already, or the child does not cover it.
+            if not owns_parent or not self._will_move(item, child, name):
                 yield item
 
     def _will_move(self, item: UnitRecordSet, child: Zone, cut: str) -> bool:
@@ -241,6 +250,11 @@ def admission_order(zone: Zone) -> tuple[str, int, ObjectKey]:
 def consent_inputs(unit: ZoneUnit) -> tuple[set[str], list[UnitRecordSet]]:
     """Return the ZoneUnit fields that determine whether existing child Zones are still allowed."""
     return _name_servers(unit), [item for item in unit.spec.record_sets if item.type is RecordType.NS]
+
+
+def _was_denied(zone: Zone) -> bool:
+    accepted = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
+    return accepted is not None and accepted.reason == Reason.DENIED_BY_POLICY
 
 
 def _name_servers(unit: ZoneUnit | None) -> set[str]:

@@ -1,6 +1,6 @@
 """Conflict resolution between the RecordSets of one zone.
 
-- Each (name, type) has one owner. A RecordSet in the ZoneUnit is never evicted; among new ones, the oldest wins.
+- Each (name, type) has one owner. A RecordSet in the ZoneUnit is never displaced; among new ones, the oldest wins.
 - A CNAME excludes other types at its name (RFC 1034 section 3.6.2), unless the Provider disables that rule.
 - A new record must not hide, or be hidden by, another namespace's records through a zone cut (RFC 1034 section
   4.2.1) or an empty non-terminal that masks a wildcard (RFC 4592 section 2.2.2).
@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
@@ -25,7 +26,7 @@ from controllers.core.providercontract.contract import Contract
 from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.objects import ObjectKey
 from zonemodel.field import FieldError
-from zonemodel.name import APEX, ancestors, is_at_or_below
+from zonemodel.name import APEX, ancestors
 from zonemodel.records import RecordType
 
 _MAX_SUBTREE_SCANS: Final = 32
@@ -49,78 +50,111 @@ class OcclusionIndex:
         """Add an admitted record set."""
         for name in {item.name, *ancestors(item.name), APEX}:
             self._subtrees[name].append(item)
-        if item.type is RecordType.NS and not (item.deletion_requested and item.name in self._cuts):
-            self._cuts[item.name] = item
-        elif item.type is RecordType.DNAME:
+        if item.type is RecordType.DNAME:
             self._dnames[item.name] = item
+        if item.type is RecordType.NS:
+            # During a replacement, the name has two delegations. The one that stays decides what is hidden.
+            is_replaced = item.deletion_requested and item.name in self._cuts
+            if not is_replaced:
+                self._cuts[item.name] = item
 
     def check(self, item: UnitRecordSet) -> ConditionResult:
         """Return RecordSetConflict if a new record set would hide, or be hidden by, another namespace's data."""
-        for conflicts in (self._dname_conflicts, self._cuts_above, self._data_below, self._masked_wildcards):
+        rules = (
+            self._dnames_above,
+            self._hidden_by_new_dname,
+            self._cuts_above,
+            self._hidden_by_new_delegation,
+            self._masked_wildcards,
+        )
+        for conflicts in rules:
             for message in conflicts(item):
                 return condition_false(Reason.RECORD_SET_CONFLICT, message)
         return ACCEPTED
 
-    def _dname_conflicts(self, item: UnitRecordSet) -> Iterator[str]:
+    def _dnames_above(self, item: UnitRecordSet) -> Iterator[str]:
         for name in (item.name, *ancestors(item.name), APEX):
-            if name in self._dnames and (name != item.name or item.type is RecordType.NS):
-                yield f"RecordSet {self._dnames[name].key} redirects the names below {name} with a DNAME. Use another name."
+            dname = self._dnames.get(name)
+            if dname is not None and _is_excluded_by_dname(item, name):
+                yield f"RecordSet {dname.key} redirects the names below {name} with a DNAME. Use another name."
+
+    def _hidden_by_new_dname(self, item: UnitRecordSet) -> Iterator[str]:
         if item.type is not RecordType.DNAME:
             return
         for other in self._subtrees.get(item.name, ()):
-            if other.name != item.name or other.type is RecordType.NS:
+            if _is_excluded_by_dname(other, item.name):
                 yield f"The DNAME would hide RecordSet {other.key} at {other.name}. Ask its owner to delete it first."
         for name, holder in sorted(self._children.items()):
             if item.name in (*ancestors(name), APEX):
                 yield f"The DNAME would hide the Zone of namespace {holder} at {name}. Use another name."
 
     def _cuts_above(self, item: UnitRecordSet) -> Iterator[str]:
-        namespace = item.record_set_namespace
+        """Yield a conflict for each delegation or child Zone of another namespace at or above the item's name."""
         for name in (item.name, *ancestors(item.name)):
             cut = self._cuts.get(name)
-            if cut is not None and _succeeds(item, cut):
+            if cut is not None and _replaces(item, cut):
                 cut = None
-            if cut is not None and self._is_glue(item, cut):
-                continue
+            if cut is not None and _is_glue(item, _name_servers([cut]), self._zone.spec.domain_name):
+                continue  # Referrals include glue, so the cut does not hide it.
             if item.type is RecordType.DS and name == item.name:
-                # DS records are on the parent side of the cut and determine whether the child zone validates.
-                parties = {self._children.get(name), cut.record_set_namespace if cut else None} - {None}
-                if parties and namespace not in (*parties, self._zone.meta.namespace):
-                    yield f"Another namespace delegates or holds {name}. Ask it to create the DS records."
+                yield from self._foreign_ds(item, cut)
                 continue
-            if cut is not None and cut.record_set_namespace != namespace:
+            if cut is not None and cut.record_set_namespace != item.record_set_namespace:
                 yield f"RecordSet {cut.key} delegates {name}, which would hide this record. Create it in the child zone."
-            delegates = item.type is RecordType.NS and name == item.name and namespace == self._zone.meta.namespace
-            if self._children.get(name, namespace) != namespace and not delegates:
-                yield f"A Zone in namespace {self._children[name]} holds {name}. Create the record in that Zone."
+            yield from self._foreign_child(item, name)
 
-    def _data_below(self, item: UnitRecordSet) -> Iterator[str]:
+    def _foreign_ds(self, item: UnitRecordSet, cut: UnitRecordSet | None) -> Iterator[str]:
+        # DS records are on the parent side of the cut, so nothing hides them. But they determine whether the child
+        # zone validates, so only the parent's owner and those who delegate or hold the child can set them.
+        parties = set()
+        if cut is not None:
+            parties.add(cut.record_set_namespace)
+        if item.name in self._children:
+            parties.add(self._children[item.name])
+        if not parties or self._is_from_zone_owner(item) or item.record_set_namespace in parties:
+            return
+        yield f"Namespace {min(parties)} delegates or holds {item.name}. Ask it to create the DS records."
+
+    def _foreign_child(self, item: UnitRecordSet, name: str) -> Iterator[str]:
+        holder = self._children.get(name)
+        if holder in (None, item.record_set_namespace):
+            return
+        if item.type is RecordType.NS and name == item.name and self._is_from_zone_owner(item):
+            return  # This is the owner's delegation to the child Zone.
+        yield f"A Zone in namespace {holder} holds {name}. Create the record in that Zone."
+
+    def _hidden_by_new_delegation(self, item: UnitRecordSet) -> Iterator[str]:
         if item.type is not RecordType.NS:
             return
-        namespace = item.record_set_namespace
-        exempt = (namespace, self._children.get(item.name))
         for other in self._subtrees.get(item.name, ()):
-            if (other.type, other.name, other.record_set_namespace) == (
-                RecordType.DS,
-                item.name,
-                self._zone.meta.namespace,
-            ):
-                continue
-            revoked = not other.allowed and namespace == self._zone.meta.namespace
-            if other.record_set_namespace not in exempt and not revoked and not _succeeds(item, other):
+            if not self._may_delegate_over(item, other):
                 yield f"The delegation would hide RecordSet {other.key} at {other.name}. Ask its owner to delete it first."
         for name, holder in sorted(self._children.items()):
-            if holder != namespace and name != item.name and is_at_or_below(name, item.name):
+            if holder != item.record_set_namespace and item.name in ancestors(name):
                 yield f"The delegation would hide the Zone of namespace {holder} at {name}. Delegate another name."
 
+    def _may_delegate_over(self, cut: UnitRecordSet, other: UnitRecordSet) -> bool:
+        """Return whether a new delegation is allowed although `other` is at or below its name."""
+        if other.record_set_namespace == cut.record_set_namespace:
+            return True
+        if other.record_set_namespace == self._children.get(cut.name):
+            return True  # That namespace holds the child Zone, so it keeps control of the name.
+        if other.type is RecordType.DS and other.name == cut.name and self._is_from_zone_owner(other):
+            return True
+        if not other.allowed and self._is_from_zone_owner(cut):
+            return True  # The owner has revoked the grant for `other`.
+        return _replaces(cut, other)
+
     def _masked_wildcards(self, item: UnitRecordSet) -> Iterator[str]:
-        namespace = item.record_set_namespace
+        """Yield a conflict if the item makes a name exist that a foreign wildcard matches and that was not granted."""
         created = [name for name in ancestors(item.name) if name not in self._subtrees]
-        if not created or namespace == self._zone.meta.namespace:
+        if not created or self._is_from_zone_owner(item):
             return
-        top, labels = created[-1], self._inputs.labels_of(namespace) or {}
-        for wildcard in self._subtrees.get(".".join(("*", *top.split(".")[1:])), ()):
-            if wildcard.record_set_namespace == namespace:
+        top = created[-1]
+        wildcard_name = ".".join(("*", *top.split(".")[1:]))
+        labels = self._inputs.labels_of(item.record_set_namespace) or {}
+        for wildcard in self._subtrees.get(wildcard_name, ()):
+            if wildcard.record_set_namespace == item.record_set_namespace:
                 continue
             if not evaluate_grants(self._zone, labels, top, wildcard.type).accepted:
                 yield (
@@ -128,29 +162,52 @@ class OcclusionIndex:
                     f"Ask the Zone's owner to create a record at {top} or to grant type {wildcard.type} for it."
                 )
 
-    def _is_glue(self, item: UnitRecordSet, cut: UnitRecordSet) -> bool:
-        servers = cut.ns.name_servers if cut.ns is not None else ()
-        return item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{self._zone.spec.domain_name}" in servers
+    def _is_from_zone_owner(self, item: UnitRecordSet) -> bool:
+        return item.record_set_namespace == self._zone.meta.namespace
 
 
-def _succeeds(item: UnitRecordSet, other: UnitRecordSet) -> bool:
+def _is_excluded_by_dname(item: UnitRecordSet, dname: str) -> bool:
+    """Return whether a DNAME excludes an item at or below its name. At the name, it excludes only a delegation."""
+    return item.name != dname or item.type is RecordType.NS
+
+
+def _replaces(item: UnitRecordSet, other: UnitRecordSet) -> bool:
+    """Return whether `item` is the replacement of a terminating item."""
     return other.deletion_requested and (other.name, other.type) == (item.name, item.type)
+
+
+def _name_servers(cuts: Iterable[UnitRecordSet]) -> set[str]:
+    return {server for cut in cuts if cut.ns is not None for server in cut.ns.name_servers}
+
+
+def _is_glue(item: UnitRecordSet, servers: Collection[str], domain: str) -> bool:
+    """Return whether an item has the addresses of one of the name `servers`."""
+    return item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{domain}" in servers
 
 
 def find_hidden(items: Collection[UnitRecordSet], domain: str) -> dict[ObjectKey, UnitRecordSet]:
     """Map each record set that a zone cut hides to the topmost such cut. Glue, and NS and DS at the cut, are visible."""
-    cuts = {item.name: item for item in items if item.type is RecordType.NS and item.name != APEX}
+    cuts = _topmost_cuts(items)
     if not cuts:
         return {}
-    visible = (cut for name, cut in cuts.items() if cuts.keys().isdisjoint(ancestors(name)))
-    servers = {server for cut in visible if cut.ns is not None for server in cut.ns.name_servers}
+    servers = _name_servers(cuts.values())
     hidden = {}
     for item in items:
-        own_name = () if item.type in (RecordType.NS, RecordType.DS) else (item.name,)
-        above = [cuts[name] for name in (*own_name, *ancestors(item.name)) if name in cuts]
-        if above and not (item.type in (RecordType.A, RecordType.AAAA) and f"{item.name}.{domain}" in servers):
-            hidden[item.key] = above[-1]
+        if _is_glue(item, servers, domain):
+            continue
+        hiding_names = ancestors(item.name)
+        if item.type not in (RecordType.NS, RecordType.DS):
+            hiding_names.append(item.name)
+        for name in hiding_names:
+            if name in cuts:
+                hidden[item.key] = cuts[name]
     return hidden
+
+
+def _topmost_cuts(items: Iterable[UnitRecordSet]) -> dict[str, UnitRecordSet]:
+    """Return the delegations that are not below another one, by name."""
+    cuts = {item.name: item for item in items if item.type is RecordType.NS and item.name != APEX}
+    return {name: cut for name, cut in cuts.items() if cuts.keys().isdisjoint(ancestors(name))}
 
 
 CNAME_CONFLICT: Final = "a CNAME cannot share its name with other records"
@@ -296,12 +353,19 @@ def find_related(items: Mapping[ObjectKey, UnitRecordSet], claims: Collection[Re
     if APEX in cuts or len(above) + len(cuts) > _MAX_SUBTREE_SCANS:
         return sorted(items)
     existing = [item.name for item in items.values()]
-    names = {APEX, *above, *(claim.spec.name for claim in claims)}
-    for suffix in (f".{name}" for name in above):
-        names.add(next((name for name in existing if name.endswith(suffix)), APEX))
-    for suffix in (f".{name}" for name in cuts):
-        names.update(name for name in existing if name.endswith(suffix))
-    return sorted(key for key, name in zip(items, existing, strict=True) if name in names or "*" in name)
+    wildcards = [name for name in existing if "*" in name]
+    claimed = [claim.spec.name for claim in claims]
+    related = {APEX, *above, *claimed, *wildcards}
+    for ancestor in above:
+        related.update(islice(_names_below(ancestor, existing), 1))
+    for cut in cuts:
+        related.update(_names_below(cut, existing))
+    return sorted(key for key, item in items.items() if item.name in related)
+
+
+def _names_below(origin: str, names: Iterable[str]) -> Iterator[str]:
+    suffix = f".{origin}"
+    return (name for name in names if name.endswith(suffix))
 
 
 def _conflict_result(existing: OwnedRecord, message: str) -> ConditionResult:

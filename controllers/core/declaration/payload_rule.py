@@ -89,38 +89,52 @@ def _evaluate_payloads(target: ClaimKind, claim: Zone | RecordSet, contract: Con
 
 
 def _validate_records(claim: RecordSet, disabled: set[str]) -> Iterator[FieldError]:
+    """Apply the core validations, except the `disabled` ones, to a RecordSet's TTL, name and body."""
     spec = claim.spec
-    field = body_field(spec.type, spec)
-    body_optional = _BODY_TOGGLES.get(spec.type) in disabled
-    invalid_fields = [item for item in spec.invalid_fields if item.field != field or not body_optional]
-    yield from (
-        FieldError(f"spec.{item.path}", describe_value(item.value), f"a valid value ({item.message})")
-        for item in invalid_fields
-    )
-    reported = {item.field for item in invalid_fields}
-    if spec.ttl is None and "require-ttl" not in disabled and "ttl" not in reported:
+    body = body_field(spec.type, spec)
+    is_body_required = _BODY_TOGGLES.get(spec.type) not in disabled
+
+    # The parser drops invalid values. Report each as invalid here, and not again as missing below.
+    dropped = set()
+    for invalid in spec.invalid_fields:
+        if invalid.field == body and not is_body_required:
+            continue  # For example, an alias may have an empty body.
+        dropped.add(invalid.field)
+        yield FieldError(f"spec.{invalid.path}", describe_value(invalid.value), f"a valid value ({invalid.message})")
+
+    if spec.ttl is None and "require-ttl" not in disabled and "ttl" not in dropped:
         yield Field("spec.ttl", None).error("a TTL in seconds", FieldErrorType.REQUIRED)
     if spec.type is RecordType.CNAME and spec.name == APEX and "forbid-cname-apex" not in disabled:
         yield FieldError("spec.name", f'"{APEX}"', "a name below the apex for a CNAME (RFC 1034 section 3.6.2)")
-    body_missing = getattr(spec, field) is None
-    if body_missing and not body_optional:
-        if field not in reported:
-            yield Field(f"spec.{field}", None).error(f"{spec.type} record data", FieldErrorType.REQUIRED)
-        return
-    # Any of these errors would make admission reject the entire ZoneUnit write, including other items.
-    printable = not disabled & {"require-txt-values", "forbid-txt-non-printable-ascii"}
-    strict = CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII if printable else None
-    body_errors = validate_body(
-        Field("spec", _dump_records(claim)), lambda item: ToggleState.ON if item is strict else ToggleState.UNKNOWN
-    )
-    errors = list(body_errors)
-    yield from errors
-    if errors or body_missing:
-        return
+
+    has_body = getattr(spec, body) is not None
+    if has_body or not is_body_required:
+        yield from _validate_body(claim, body, disabled)
+    elif body not in dropped:
+        yield Field(f"spec.{body}", None).error(f"{spec.type} record data", FieldErrorType.REQUIRED)
+
+
+def _validate_body(claim: RecordSet, body: str, disabled: set[str]) -> list[FieldError]:
+    """Validate the record data in the field `body`, which may be unset.
+
+    Any of these errors would make admission reject the entire ZoneUnit write, including other items.
+    """
+    requires_printable_txt = disabled.isdisjoint({"require-txt-values", "forbid-txt-non-printable-ascii"})
+
+    def state_of(validation: CoreValidation) -> ToggleState:
+        if validation is CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII and requires_printable_txt:
+            return ToggleState.ON
+        return ToggleState.UNKNOWN  # The caller has applied the other toggles.
+
+    errors = list(validate_body(Field("spec", _dump_records(claim)), state_of))
+    if errors or getattr(claim.spec, body) is None:
+        return errors
     try:
-        encode_bodies(spec)
+        encode_bodies(claim.spec)
     except ValueError as error:
-        yield FieldError(f"spec.{field}", f"values that cannot be encoded: {error}", f"valid {spec.type} record data")
+        found = f"values that cannot be encoded: {error}"
+        return [FieldError(f"spec.{body}", found, f"valid {claim.spec.type} record data")]
+    return []
 
 
 def _dump_records(claim: RecordSet) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import reduce
@@ -54,7 +54,7 @@ MAX_SUPERSEDED: Final = 256
 MAX_AUTHOR_CHARS: Final = 200
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class _Batch:
     """A revision that is not stored yet. `time` identifies it, and the other times are monotonic."""
 
@@ -63,24 +63,60 @@ class _Batch:
     closes_at: float = 0.0
     changes: dict[ObjectKey, RecordChange] = field(default_factory=dict)
 
+    def accepts(self, changes: Mapping[ObjectKey, RecordChange], now: float) -> bool:
+        """Return whether `changes` belong in this revision, which has at most one change per RecordSet."""
+        return now < self.closes_at and self.changes.keys().isdisjoint(changes)
+
 
 @dataclass(slots=True)
 class _ZoneState:
-    """`stored_version` is the ZoneHistory's resourceVersion, if it is known to end where `pending` begins."""
+    """The current ZoneUnit items of a zone, and the changes that are not stored yet.
+
+    Attributes:
+        stored_version: The ZoneHistory's resourceVersion, if it is known to end where `pending` begins.
+        overflows: The number of batches that were dropped from `pending` to bound its size.
+    """
 
     items: dict[ObjectKey, UnitRecordSet] = field(default_factory=dict)
     pending: list[_Batch] = field(default_factory=list)
     stored_version: str | None = None
+    overflows: int = 0
+
+    def replace_items(
+        self, old: Sequence[UnitRecordSet], new: Sequence[UnitRecordSet]
+    ) -> tuple[dict[ObjectKey, UnitRecordSet], dict[ObjectKey, UnitRecordSet]]:
+        """Replace the items of one ZoneUnit part, and return them as they were before and after."""
+        before = {}
+        # After a restore, two parts can list one RecordSet. The part that changed last provides its item.
+        for item in old:
+            if self.items.get(item.key) is item:
+                before[item.key] = self.items.pop(item.key)
+        for item in new:
+            if item.key in self.items:
+                before[item.key] = self.items[item.key]
+        after = {item.key: item for item in new}
+        self.items |= after
+        return before, after
 
     def add(self, changes: Mapping[ObjectKey, RecordChange]) -> None:
         now, pending = time.monotonic(), self.pending
-        if not pending or now >= pending[-1].closes_at or not pending[-1].changes.keys().isdisjoint(changes):
+        if not pending or not pending[-1].accepts(changes, now):
             pending.append(_Batch(format_micro_time(utc_now()), now))
         pending[-1].changes |= changes
         pending[-1].closes_at = now + QUIET_S
         while len(pending) > MAX_REVISIONS or sum(len(each.changes) for each in pending) > MAX_PENDING_CHANGES:
             del pending[0]
+            self.overflows += 1
             self.stored_version = None
+
+    def close_batches(self, stored_time: str) -> list[_Batch]:
+        """Close and return the batches after the latest stored revision, whose time is `stored_time`."""
+        times = [batch.time for batch in self.pending]
+        if stored_time in times:  # An earlier write succeeded although it reported an error.
+            del self.pending[: times.index(stored_time) + 1]
+        for batch in self.pending:
+            batch.closes_at = 0.0  # Changes that arrive during the write start a new batch.
+        return list(self.pending)
 
 
 class HistoryRecorder:
@@ -126,21 +162,28 @@ class HistoryRecorder:
 
     def _observe_unit(self, change: Change[ZoneUnit]) -> None:
         zone = old_and_new(change)[-1].spec.zone.ref.key
-        state, changes = self._zones[zone], {}
-        old, new = (unit.spec.record_sets if unit else () for unit in (change.old, change.new))
-        before = {each.key: state.items.pop(each.key) for each in old if state.items.get(each.key) is each}
-        before |= {each.key: state.items[each.key] for each in new if each.key in state.items}  # From another part.
-        after = {each.key: each for each in new}
-        state.items |= after
-        for key, item in (before | after).items() if self._is_recording else ():
-            if before.get(key) is not after.get(key):
-                contents = content_of(before.get(key)), content_of(after.get(key))
-                if contents[0] != contents[1]:
-                    changes[key] = self._describe(key, *contents, item.observed_generation)
+        state = self._zones[zone]
+        before, after = state.replace_items(
+            change.old.spec.record_sets if change.old else (), change.new.spec.record_sets if change.new else ()
+        )
+        # A subscription starts with the existing ZoneUnits, whose items are not changes.
+        changes = self._compare(before, after) if self._is_recording else {}
         if changes:
             state.add(changes)
         if changes or change.old is None or change.new is None:
             self._controller.queue.add_after(zone, QUIET_S)
+
+    def _compare(
+        self, before: dict[ObjectKey, UnitRecordSet], after: dict[ObjectKey, UnitRecordSet]
+    ) -> dict[ObjectKey, RecordChange]:
+        changes = {}
+        for key, item in (before | after).items():
+            if before.get(key) is after.get(key):
+                continue  # The parser reuses unchanged items.
+            old, new = content_of(before.get(key)), content_of(after.get(key))
+            if old != new:
+                changes[key] = self._describe(key, old, new, item.observed_generation)
+        return changes
 
     def _describe(self, key: ObjectKey, old: Content | None, new: Content | None, generation: int = 0) -> RecordChange:
         claim = self._informers.record_sets.get(key)
@@ -172,44 +215,68 @@ class HistoryRecorder:
         return None
 
     async def _flush(self, key: ObjectKey) -> None:
+        """Append a zone's pending batches to its ZoneHistory. Raises KubeError, and then keeps them pending."""
         state, zone = self._zones[key], self._informers.zones.get(key)
-        namespace = self._informers.namespaces.get(ObjectKey("", key.namespace))
-        if zone is None or (namespace and namespace.deleting):
-            state.pending, state.stored_version = [], None
-            if not state.items:
-                del self._zones[key]
+        if zone is None or self._is_terminating(key.namespace):
+            self._discard(key)
             return
-        obj = None
-        with suppress(NotFound):
-            obj = await self._client.get(ZONE_HISTORIES, namespace=key.namespace, name=key.name)
-        version, stored = obj["metadata"]["resourceVersion"] if obj else "", parse_history(obj, zone.meta)
+        stored, version = await self._read(zone)
         spec = stored or ZoneHistorySpec()
-        if spec.time in (times := [each.time for each in state.pending]):  # A write succeeded despite an error.
-            del state.pending[: times.index(spec.time) + 1]
-        batches, revisions, checksum = list(state.pending), [], spec.checksum
-        for batch in batches:
-            batch.closes_at = 0.0
-        changes = [change for batch in batches for change in batch.changes.values()]
-        # `add` resets the version to None if it drops a batch during the write.
-        is_continuous, state.stored_version = stored is not None and state.stored_version == version, ""
+        batches = state.close_batches(spec.time)
+
+        # If the write fails, its outcome is unknown, so the next attempt must look for a gap.
+        is_continuous = stored is not None and state.stored_version == version
+        state.stored_version = None
+        overflows = state.overflows
         if not is_continuous:
-            records, checksum = await _records_before(list(state.items.values()), changes)
-            try:
-                log = spec.decode()
-            except ValueError:
-                spec, log = spec.model_copy(update={"log": ""}), []
-            if stored and checksum != spec.checksum:
-                when = batches[0].time if batches else format_micro_time(utc_now())
-                revisions.append(self._recover(spec, log, records, checksum, when))
-        for number, batch in enumerate(batches, spec.revision + len(revisions) + 1):
-            revisions.append(Revision(number=number, time=batch.time, changes=tuple(batch.changes.values())))
-        if revisions or spec is not stored:
-            spec = await asyncio.to_thread(spec.extend, revisions, checksum ^ _checksum_delta(changes))
-            obj = await self._client.apply(ZONE_HISTORIES, _build_manifest(zone.meta, version, spec), force=True)
-            version = obj["metadata"]["resourceVersion"]
-        written = set(map(id, batches))
-        state.pending = [each for each in state.pending if id(each) not in written]
-        state.stored_version = version if state.stored_version == "" else None
+            spec = await self._close_gap(stored, state, batches)
+        if batches:
+            spec = await asyncio.to_thread(_append, spec, batches)
+        if spec is not stored:
+            written = await self._client.apply(ZONE_HISTORIES, _build_manifest(zone.meta, version, spec), force=True)
+            version = written["metadata"]["resourceVersion"]
+
+        state.pending = [batch for batch in state.pending if batch not in batches]
+        if state.overflows == overflows:  # Otherwise a batch that follows this write may be lost.
+            state.stored_version = version
+
+    def _is_terminating(self, namespace: str) -> bool:
+        meta = self._informers.namespaces.get(ObjectKey("", namespace))
+        return meta is not None and meta.deleting
+
+    def _discard(self, key: ObjectKey) -> None:
+        state = self._zones[key]
+        state.pending = []
+        state.stored_version = None
+        if not state.items:
+            del self._zones[key]
+
+    async def _read(self, zone: Zone) -> tuple[ZoneHistorySpec | None, str]:
+        """Return a Zone's history, if it has one, and the resourceVersion that a write must replace, if any."""
+        try:
+            obj = await self._client.get(ZONE_HISTORIES, namespace=zone.meta.namespace, name=zone.meta.name)
+        except NotFound:
+            return None, ""
+        return parse_history(obj, zone.meta), obj["metadata"]["resourceVersion"]
+
+    async def _close_gap(
+        self, stored: ZoneHistorySpec | None, state: _ZoneState, batches: Sequence[_Batch]
+    ) -> ZoneHistorySpec:
+        """Return a history that ends where `batches` begin. This is `stored` itself if no changes are missing."""
+        records, checksum = await _records_before(list(state.items.values()), _changes_of(batches))
+        if stored is None:
+            return ZoneHistorySpec(checksum=checksum)
+        spec = stored
+        try:
+            log = spec.decode()
+        except ValueError:
+            log = []
+            spec = spec.model_copy(update={"log": ""})  # Start again, but keep the revision numbers.
+        if spec.checksum == checksum:
+            return spec
+        # The time of a batch means that the batch is stored, so the recovered revision is never written without it.
+        when = batches[0].time if batches else format_micro_time(utc_now())
+        return await asyncio.to_thread(spec.extend, [self._recover(spec, log, records, checksum, when)], checksum)
 
     def _recover(
         self,
@@ -231,6 +298,18 @@ class HistoryRecorder:
         if missing in sums:
             changes += [self._describe(key, None, records[key]) for key in others[: sums.index(missing)]]
         return Revision(number=spec.revision + 1, time=when, changes=tuple(changes), incomplete=missing not in sums)
+
+
+def _changes_of(batches: Iterable[_Batch]) -> list[RecordChange]:
+    return [change for batch in batches for change in batch.changes.values()]
+
+
+def _append(spec: ZoneHistorySpec, batches: Sequence[_Batch]) -> ZoneHistorySpec:
+    revisions = [
+        Revision(number=number, time=batch.time, changes=tuple(batch.changes.values()))
+        for number, batch in enumerate(batches, spec.revision + 1)
+    ]
+    return spec.extend(revisions, spec.checksum ^ _checksum_delta(_changes_of(batches)))
 
 
 async def _records_before(

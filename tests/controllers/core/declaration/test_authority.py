@@ -373,3 +373,19 @@ def test_delegation_cannot_hide_another_namespaces_child_zone(cluster: Cluster, 
 def test_zone_owner_may_mask_a_foreign_wildcard(cluster: Cluster) -> None:
     cluster.zone(PARENT, "b [*] A")
     assert (cluster.record("b *"), cluster.record("a x.www")) == (OK, OK)
+
+
+def test_zone_owner_cannot_delegate_over_a_granted_record(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "c .* A")
+    assert (cluster.record("c db.team"), cluster.record("a team ns.test")) == (OK, CONFLICT)
+
+
+def test_zone_owner_cannot_delegate_inside_a_child_zone(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b team NS")
+    assert (cluster.zone(CHILD), cluster.record("a x.team ns.test")) == (OK, CONFLICT)
+
+
+def test_generated_records_do_not_move_to_another_namespaces_child_zone(cluster: Cluster) -> None:
+    cluster.zone(PARENT, "b team NS", "c .* A")
+    cluster.record("c www.team", labels={MANAGED_BY_LABEL: ENDPOINT_MANAGER})
+    assert cluster.zone(CHILD, "c www A") == DENIED

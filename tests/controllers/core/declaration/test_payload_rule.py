@@ -573,3 +573,8 @@ def test_storage_migration_fails_when_the_old_version_was_removed() -> None:
     assert "v0" in after.zone_result.message
     assert after.parts is None
     assert www.key in after.current.items
+
+
+def test_invalid_ttl_is_reported_when_the_body_is_optional() -> None:
+    claim = record_set("a", type="A", ttl=0, options={"mode": "plain"})
+    assert "spec.ttl: found 0" in acceptance(compose(inputs(claim, provider=provider(**STRICT))), claim).message
