@@ -26,6 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # The upgrade tests run an earlier commit.
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:

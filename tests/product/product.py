@@ -17,6 +17,7 @@ from tools.ports import free_port
 ROOT = Path(__file__).resolve().parents[2]
 START_S = 90.0
 END_S = 30.0
+ENTRY = (sys.executable, "-m", "cli.main")
 READY = "Stop with Ctrl-C"
 
 
@@ -28,6 +29,8 @@ class Product:
         self.log = folder / "up.log"
         self.api_port = free_port()
         self.dns = DnsClient("127.0.0.1", free_port())
+        self.entry: Sequence[str] = ENTRY
+        """The command that stands for `dns-api`."""
         self.fork = True
         """Set to False to start a new interpreter, which has its own hash seed."""
         self._options = tuple(options)
@@ -48,11 +51,11 @@ class Product:
 
     def launch(self) -> LineReader:
         """Start the process and return its output; it is not ready yet."""
-        command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(self.data_dir)]
+        command = [*self.entry, "up", "--data-dir", str(self.data_dir)]
         command += ["--endpoint-deletion-delay", "1"]
         command += ["--api", f"127.0.0.1:{self.api_port}", "--dns", f"{self.dns.host}:{self.dns.port}", *self._options]
         with self.log.open("ab") as log:
-            if self.fork:
+            if self.fork and self.entry == ENTRY:
                 self._process = ForkedCommand(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=log)
             else:
                 self._process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=log, text=True)
