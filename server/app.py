@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Set
 from contextlib import AsyncExitStack
 from ipaddress import ip_address
 from typing import Final
@@ -21,6 +22,7 @@ from server.sources.files import ZoneFileSource
 from server.sources.hosted.cache import SnapshotCache
 from server.sources.hosted.watcher import HostedZoneWatcher
 from server.transfer.service import TransferService
+from zonemodel.name import Fqdn
 
 INITIAL_SYNC_TIMEOUT_S: Final = 1.0
 """How long startup waits for an unresponsive API server before serving from the cache."""
@@ -90,10 +92,15 @@ class NameServer:
 
     @property
     def is_ready(self) -> bool:
-        """Whether the server is running and has completed its initial sync or loaded cached zones."""
+        """Whether the server is running and has loaded its zones."""
         if not self._started or self.is_draining:
             return False
-        return self.catalog.complete or bool(self._watcher and len(self._watcher.store))
+        return self._watcher is None or self._watcher.is_ready
+
+    @property
+    def withheld_hosted_zones(self) -> Set[Fqdn]:
+        """The domains whose HostedZone this server cannot load."""
+        return frozenset() if self._watcher is None else self._watcher.store.withheld
 
     def snapshot_age_s(self) -> float | None:
         """Return the seconds since the last API server contact: infinity before the first, None if not configured."""
@@ -185,7 +192,13 @@ class NameServer:
             return None
         cache = None if config.cache_dir is None else SnapshotCache(config.cache_dir)
         return HostedZoneWatcher(
-            config.client, config.namespace, config.name, self.catalog, self.zone_files.describe_source, cache
+            config.client,
+            config.namespace,
+            config.name,
+            self.catalog,
+            self.zone_files.describe_source,
+            cache,
+            config.limits.withheld_wait_s,
         )
 
     def _on_watch_done(self, task: asyncio.Task[None]) -> None:

@@ -35,6 +35,7 @@ class Limits:
         tcp_buffered_bytes: Total buffer limit for connections that buffer more than a few KiB each.
         linger_s: How long a stopping server keeps answering after it reports not ready.
         drain_s: How long it then waits for TCP clients to read their responses.
+        withheld_wait_s: How long a starting server stays unready for hosted zones that it cannot load.
     """
 
     udp_payload_bytes: int = 1232
@@ -44,6 +45,7 @@ class Limits:
     tcp_buffered_bytes: int = 64 * 1024 * 1024
     linger_s: float = 0.0
     drain_s: float = 3.0
+    withheld_wait_s: float = 300.0
 
 
 @dataclass(frozen=True, slots=True)

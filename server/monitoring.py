@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 import socket
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from typing import Final, Protocol
 
 import dns.rcode
@@ -29,7 +29,7 @@ from server.sources.files import ZoneFileSource
 from server.transfer.service import TransferService
 from server.zone.catalog import Catalog
 from zonemodel import rdtype
-from zonemodel.name import WireName
+from zonemodel.name import Fqdn, WireName
 
 
 class ServerState(Protocol):
@@ -52,6 +52,9 @@ class ServerState(Protocol):
     @property
     def is_ready(self) -> bool: ...
 
+    @property
+    def withheld_hosted_zones(self) -> Set[Fqdn]: ...
+
     def snapshot_age_s(self) -> float | None: ...
 
 
@@ -67,11 +70,6 @@ def collect_transfer_metrics(transfers: TransferService) -> Iterator[Metric]:
         ("notices_received", "NOTIFY messages received from primaries.", counters.notifies_received),
     ):
         yield CounterMetricFamily(f"dns_api_server_{name}", text, value=value)
-    yield GaugeMetricFamily(
-        "dns_api_server_zones_withheld",
-        "Secondary zones that have expired or have not been transferred yet.",
-        value=transfers.unavailable_count,
-    )
 
 
 def _transfer_counter(direction: str, text: str, counter: Counter[str]) -> Metric:
@@ -107,6 +105,11 @@ class ServerCollector(Collector):
         server = self._server
         yield GaugeMetricFamily("dns_api_server_tcp_open", "Open TCP connections.", value=server.counters.tcp_open)
         yield GaugeMetricFamily("dns_api_server_zones", "Number of zones served.", value=len(server.catalog.apexes))
+        yield GaugeMetricFamily(
+            "dns_api_server_zones_withheld",
+            "Hosted zones that cannot be loaded, and secondary zones that have expired or have not been transferred yet.",
+            value=len(server.withheld_hosted_zones) + server.transfers.unavailable_count,
+        )
         if (age_s := server.snapshot_age_s()) is not None:
             yield GaugeMetricFamily(
                 "dns_api_server_snapshot_age_seconds",
@@ -304,7 +307,10 @@ def readiness_message(server: ServerState) -> str:
         return "stopping"
     broken = len(server.zone_files.broken)
     hint = f"; {pluralize(broken, 'master file')} failed to reload" if broken else ""
-    return _format_serving_status(len(server.catalog.apexes), server.snapshot_age_s()) + hint
+    withheld = sorted(server.withheld_hosted_zones)
+    if withheld:
+        hint += f"; cannot load the HostedZones of {', '.join(withheld)}"
+    return _format_serving_status(len(server.catalog.apexes) - len(withheld), server.snapshot_age_s()) + hint
 
 
 def _format_serving_status(zones: int, age_s: float | None) -> str:

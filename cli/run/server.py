@@ -196,6 +196,9 @@ class LimitOptions:
     drain_delay: Annotated[
         float, typer.Option(min=0, help="Seconds to keep serving after SIGTERM while /readyz fails.")
     ] = _DEFAULT_LIMITS.linger_s
+    withheld_wait: Annotated[
+        float, typer.Option(min=0, help="Seconds for which /readyz fails at startup if a hosted zone cannot be loaded.")
+    ] = _DEFAULT_LIMITS.withheld_wait_s
 
     @property
     def limits(self) -> Limits:
@@ -205,6 +208,7 @@ class LimitOptions:
             tcp_connections=self.tcp_connections,
             tcp_connections_per_client=self.tcp_connections_per_client,
             linger_s=self.drain_delay,
+            withheld_wait_s=self.withheld_wait,
         )
 
     @property

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from server.config import Address, ZoneFile
+from server.app import NameServer as Server
+from server.config import Address, Limits, ZoneFile
+from server.monitoring import ServerCollector, readiness_message
 from server.sources.hosted.manifest import HOSTED_ZONES
+from server.sources.hosted.store import SnapshotStore
 from server.transfer.config import Peer, SecondaryConfig, TransferConfig
 from server.zone.validation import InvalidZoneError
 from tests.kube.fake_api import Json, error_response
@@ -97,6 +102,100 @@ async def test_snapshot_is_not_served_until_all_pages_exist(api: FakeHostedApi) 
         api.write(rest[-1])
         await wait_for_answer(server, "host-7.shop.example", ["192.0.2.7"])
         assert await query_rdata(server, "www.shop.example") == "NXDOMAIN"
+
+
+def write_incomplete_zone(api: FakeHostedApi, name: str = "shop") -> Json:
+    """Write a zone without one of its pages, and return that page."""
+    paged, (missing, *others) = paged_manifest(name, *(a(f"host-{number}", "192.0.2.1") for number in range(20)))
+    for each in (*others, paged):
+        api.write(each)
+    return missing
+
+
+def withheld_metric(server: Server) -> float:
+    metrics = ServerCollector(server).collect()
+    return next(each for each in metrics if each.name == "dns_api_server_zones_withheld").samples[0].value
+
+
+async def test_new_server_is_unready_until_a_missing_page_arrives(api: FakeHostedApi) -> None:
+    api.write(manifest("parent", a("www", "192.0.2.9"), domain="example"))
+    missing = write_incomplete_zone(api)
+    async with run_hosted_server(api) as server:
+        await wait_until(lambda: server.catalog.complete, "the initial sync")
+        assert (server.is_ready, withheld_metric(server)) == (False, 1)
+        assert "shop.example" in readiness_message(server)
+        assert await query_rdata(server, "host-1.shop.example") == "SERVFAIL", "the parent must not answer"
+        assert await query_rdata(server, "www.example") == ["192.0.2.9"]
+
+        api.write(missing)
+        await wait_until(lambda: server.is_ready, "readiness")
+        assert await query_rdata(server, "host-1.shop.example") == ["192.0.2.1"]
+        assert withheld_metric(server) == 0
+
+
+async def test_wait_for_a_withheld_zone_is_bounded(api: FakeHostedApi) -> None:
+    write_incomplete_zone(api)
+    async with run_hosted_server(api, limits=Limits(withheld_wait_s=0.05)) as server:
+        await wait_until(lambda: server.is_ready, "readiness")
+        assert withheld_metric(server) == 1
+
+
+async def test_deleted_zone_is_released_and_later_ones_do_not_affect_readiness(api: FakeHostedApi) -> None:
+    write_incomplete_zone(api)
+    async with run_hosted_server(api) as server:
+        await wait_until(lambda: server.catalog.complete, "the initial sync")
+        api.delete("shop")
+        await wait_for_answer(server, "host-1.shop.example", "REFUSED")
+        assert (server.is_ready, withheld_metric(server)) == (True, 0)
+
+        write_incomplete_zone(api)
+        await wait_for_answer(server, "host-1.shop.example", "SERVFAIL")
+        assert (server.is_ready, withheld_metric(server)) == (True, 1)
+
+
+@pytest.mark.parametrize("is_served_elsewhere", [True, False])
+async def test_rejected_zone_is_withheld_if_another_server_has_it(
+    api: FakeHostedApi, is_served_elsewhere: bool
+) -> None:
+    entry = {"name": "pod-b", "observedGeneration": 1, "serial": 1, "state": "Rejected"}
+    entry |= {"digest": "sha256:1" if is_served_elsewhere else "", "lastTransitionTime": "2026-01-01T00:00:00Z"}
+    api.write(manifest("shop", a("www", "192.0.2.2"), digest="sha256:" + "0" * 64) | {"status": {"servers": [entry]}})
+    async with run_hosted_server(api) as server:
+        await wait_until(lambda: server.catalog.complete, "the initial sync")
+        assert server.is_ready is not is_served_elsewhere
+        assert withheld_metric(server) == is_served_elsewhere
+
+
+async def test_master_file_replaces_a_withheld_zone(api: FakeHostedApi, tmp_path: Path) -> None:
+    write_incomplete_zone(api)
+    async with run_hosted_server(api, zone_dirs=(tmp_path,)) as server:
+        await wait_until(lambda: server.catalog.complete, "the initial sync")
+        (tmp_path / "shop.example.zone").write_text("@ 60 SOA ns hostmaster 1 1 1 1 1\n@ 60 NS ns\nns 60 A 192.0.2.7\n")
+        await server.reload()
+        await wait_until(lambda: server.is_ready, "readiness")
+        assert await query_rdata(server, "ns.shop.example") == ["192.0.2.7"]
+        assert withheld_metric(server) == 0
+
+
+async def test_server_is_unready_while_it_loads_its_other_zones(
+    api: FakeHostedApi, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    may_continue, replace = asyncio.Event(), SnapshotStore.replace
+
+    async def pause_after_the_first_zone(store: SnapshotStore, *arguments: Any) -> None:
+        if len(store):
+            await may_continue.wait()
+        await replace(store, *arguments)
+
+    monkeypatch.setattr(SnapshotStore, "replace", pause_after_the_first_zone)
+    monkeypatch.setattr("server.app.INITIAL_SYNC_TIMEOUT_S", 0)
+    for name in ("blog", "shop"):
+        api.write(manifest(name, a("www", "192.0.2.1")))
+    async with run_hosted_server(api) as server:
+        await wait_until(lambda: server.catalog.zones, "the first zone")
+        assert not server.is_ready
+        may_continue.set()
+        await wait_until(lambda: server.is_ready, "readiness")
 
 
 async def test_paged_zone_update_is_atomic(api: FakeHostedApi) -> None:

@@ -78,5 +78,5 @@
     labels:
       severity: critical
     annotations:
-      summary: "{{ $labels.pod }} has secondary zones that are expired or not yet transferred."
-      description: Check that the primaries are reachable and allow zone transfers.
+      summary: "{{ $labels.pod }} answers SERVFAIL for zones that it cannot load."
+      description: For a hosted zone, which /readyz names, check that a manager is running to repair its snapshot. For a secondary zone, check that the primaries are reachable and allow zone transfers.

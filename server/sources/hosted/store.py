@@ -39,13 +39,18 @@ class ServedSnapshot:
 
 
 class SnapshotStore:
-    """The served snapshots, indexed by domain and by HostedZone key."""
+    """The served snapshots, indexed by domain and by HostedZone key.
+
+    Attributes:
+        withheld: The domains that are answered with SERVFAIL because their snapshot cannot be loaded.
+    """
 
     def __init__(self, catalog: Catalog, other_source: Callable[[WireName], str | None]) -> None:
         self._catalog = catalog
         self._other_source = other_source
         self._by_domain: dict[Fqdn, ServedSnapshot] = {}
         self._domains: dict[ObjectKey, Fqdn] = {}
+        self.withheld: set[Fqdn] = set()
 
     def __iter__(self) -> Iterator[ServedSnapshot]:
         return iter(list(self._by_domain.values()))
@@ -80,6 +85,7 @@ class SnapshotStore:
         if self.other_source(domain) is not None:
             return  # A master file was added in the meantime.
         self._catalog.replace(zone, content.header.transfer)
+        self.withheld.discard(domain)
         if self._domains.get(key, domain) != domain:
             self.remove(key)
         if previous is not None:
@@ -94,6 +100,19 @@ class SnapshotStore:
             if self.other_source(domain) is None:
                 self._catalog.remove(self._by_domain[domain].zone.index.origin)
             del self._by_domain[domain], self._domains[key]
+
+    def withhold(self, domain: Fqdn) -> None:
+        """Answer SERVFAIL for a domain, unless it is served. Otherwise a parent zone would deny that its names exist."""
+        is_known = domain in self._by_domain or domain in self.withheld
+        if not is_known and self.other_source(domain) is None:
+            self._catalog.mark_unavailable(to_wire(domain))
+            self.withheld.add(domain)
+
+    def release(self, domain: Fqdn) -> None:
+        """Stop withholding a domain."""
+        if domain in self.withheld and self.other_source(domain) is None:
+            self._catalog.remove(to_wire(domain))
+        self.withheld.discard(domain)
 
     async def _build_zone(self, previous: ServedSnapshot | None, content: SnapshotContent) -> Zone:
         """Load a snapshot, reusing the previous version if possible. Raises ValueError if it is invalid."""

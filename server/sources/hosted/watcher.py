@@ -1,7 +1,8 @@
 """The HostedZone reconciler, which assembles, serves, caches and reports on snapshots.
 
 If several HostedZones have the same domain, the oldest valid one is served. An incomplete or invalid snapshot
-never replaces a served one, and an API server outage removes no zones.
+never replaces a served one, and an API server outage removes no zones. A zone that this server ought to serve but
+cannot load is *withheld*: it is answered with SERVFAIL, and it keeps a new server from replacing a working one.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from server.transfer.record import is_newer
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from zonemodel.hosted_zone import ServerState
-from zonemodel.name import Fqdn, WireName
+from zonemodel.name import Fqdn, WireName, validate_domain_name
 
 _DOMAIN_INDEX: Final = "domain"
 _CONTACT_INTERVAL_S: Final = 30.0
@@ -55,6 +56,7 @@ class HostedZoneWatcher:
         catalog: Catalog,
         other_source: Callable[[WireName], str | None],
         cache: SnapshotCache | None,
+        withheld_wait_s: float,
     ) -> None:
         self.store = SnapshotStore(catalog, other_source)
         self._catalog = catalog
@@ -68,6 +70,21 @@ class HostedZoneWatcher:
         self._queue = WorkerPool("snapshot", self._reconcile)
         self._cached_contact_s: float | None = None
         self._synced = asyncio.Event()
+        self._has_cached_zones = False
+        self._withheld_wait_s = withheld_wait_s
+        self._withheld_at_start: set[Fqdn] = set()
+        self._wait_ends_at = -math.inf
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether the server has loaded all zones, from the API server or else from its cache.
+
+        The wait for withheld zones is bounded, because an unready server gets no queries for its other zones either.
+        For the same reason, a zone that is withheld later does not make the server unready.
+        """
+        if not self._synced.is_set():
+            return self._has_cached_zones
+        return not self._withheld_at_start or time.monotonic() >= self._wait_ends_at
 
     def contact_age_s(self) -> float:
         """Return the seconds since the last API server contact, including in a previous run, or infinity if unknown."""
@@ -89,7 +106,8 @@ class HostedZoneWatcher:
                 await self.store.replace(cached.key, cached.content)
             except InvalidZoneError as error:
                 log.warning("Skipping invalid cached snapshot.", zone=cached.content.header.domain, reason=str(error))
-        if len(self.store):
+        self._has_cached_zones = len(self.store) > 0
+        if self._has_cached_zones:
             log.info("Serving cached snapshots.", zones=len(self.store), age_s=round(self.contact_age_s(), 1))
 
     async def run(self) -> None:
@@ -134,6 +152,8 @@ class HostedZoneWatcher:
         for served in self.store:
             self._queue.add(served.key)  # A cached HostedZone may have been deleted.
         await self._queue.join()
+        self._withheld_at_start = set(self.store.withheld)
+        self._wait_ends_at = time.monotonic() + self._withheld_wait_s
         self._catalog.complete = True
         self._synced.set()
 
@@ -156,16 +176,29 @@ class HostedZoneWatcher:
         manifest = self._get_manifest(key)
         if manifest is None:
             await self._handle_deletion(key)
-            return
-        # Oldest first, so a newer manifest is served only if no older one can be.
-        for item in self._manifests_for_domain(manifest.domain) or [manifest]:
-            await self._apply(item)
+        else:
+            # Oldest first, so a newer manifest is served only if no older one can be.
+            for item in self._manifests_for_domain(manifest.domain) or [manifest]:
+                await self._apply(item)
+        self._release_withheld()
+
+    def _release_withheld(self) -> None:
+        """Stop withholding the domains that no longer have a HostedZone, or that another source now serves."""
+        for domain in list(self.store.withheld):
+            if self.store.other_source(domain) is not None or not self._manifests_for_domain(domain):
+                self.store.release(domain)
+        self._withheld_at_start &= self.store.withheld
+
+    def _withhold(self, manifest: Manifest) -> None:
+        if manifest.domain is not None and not validate_domain_name(manifest.domain):
+            self.store.withhold(manifest.domain)
 
     async def _apply(self, manifest: Manifest) -> None:
         key = manifest.key
         result = self._evaluate(manifest)
         if isinstance(result, IncompleteSnapshot):
             log.info("Waiting for snapshot pages.", object=str(key), missing=len(result.names))
+            self._withhold(manifest)
             return
         rejection = result.message if isinstance(result, RejectedSnapshot) else ""
         if isinstance(result, SnapshotContent):
@@ -173,6 +206,9 @@ class HostedZoneWatcher:
                 await self._serve(key, result)
             except InvalidZoneError as error:
                 rejection = str(error)
+        # A zone that no server has ever loaded loses nothing in a rollout, so it must not delay one.
+        if rejection and any(server.digest for server in manifest.servers):
+            self._withhold(manifest)
         self._report(manifest, rejection)
 
     def _evaluate(self, manifest: Manifest) -> SnapshotContent | IncompleteSnapshot | RejectedSnapshot:
@@ -206,6 +242,8 @@ class HostedZoneWatcher:
             for successor in self._manifests_for_domain(served.content.header.domain):
                 await self._apply(successor)
             self.store.remove(key)
+            for successor in self._manifests_for_domain(served.content.header.domain):
+                self._withhold(successor)  # Has no effect if the switch succeeded.
         self._reporter.forget(key)
         if self._cache_writer is not None:
             self._cache_writer.delete(key)
