@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from cli.api.connection import ContextOption, KubeconfigOption, connect, run_with_client
-from cli.doctor.finding import Finding, format_findings, from_api_error, is_healthy, ok
+from cli.doctor.finding import Finding, failed, format_findings, from_api_error, is_healthy, ok
 from cli.doctor.installation import (
     check_admission,
     check_crds,
@@ -16,6 +16,7 @@ from cli.doctor.installation import (
     check_providers,
     check_webhook,
 )
+from cli.doctor.memory import LowMemoryError, check_free_memory
 from cli.doctor.rbac import check_rbac
 from cli.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
 from cli.flags import OutputFormat, OutputFormatOption, print_data
@@ -56,8 +57,13 @@ def doctor_command(
     async def work(client: Client) -> int:
         version = await client.get_raw("/version")  # Fail early: every check needs the API server.
         findings = [ok("api", connection.server, f"reachable: {version.get('gitVersion', 'version unknown')}")]
-        for name, check in build_checks(client, namespace or connection.namespace, system_namespace).items():
-            findings += await run_check(name, check)
+        try:
+            for name, check in build_checks(client, namespace or connection.namespace, system_namespace).items():
+                check_free_memory()
+                findings += await run_check(name, check)
+        except LowMemoryError as error:
+            remedy = "run doctor on your own machine; if this is a manager's container, raise its memory limit"
+            findings.append(failed("memory", "doctor", str(error), remedy))
         if output is not OutputFormat.TABLE:
             report = {"healthy": is_healthy(findings), "findings": [each.dump() for each in findings]}
             print_data(report, output)

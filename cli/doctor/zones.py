@@ -17,6 +17,7 @@ from cli.api.conditions import pending_reasons
 from cli.api.installation import installed_name
 from cli.backup import dnssec_status
 from cli.doctor.finding import CheckResult, Finding, failed, from_api_error, ok, skipped, warning
+from cli.doctor.memory import scan
 from cli.record.access import Reader
 from cli.verify import SERVER_SERVICE, list_ready_servers
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
@@ -28,6 +29,7 @@ from controllers.probe.round import Server
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
+from kube.objects import ResourceRef
 from kube.ratelimit import map_concurrently
 from kube.text import pluralize
 from kube.timestamp import utc_now
@@ -47,25 +49,35 @@ async def check_objects(reader: Reader) -> AsyncIterator[Finding]:
     """Report each object that is not ready, or one OK finding for each healthy kind."""
     for ref in _RECONCILED_RESOURCES:
         try:
-            items = await reader.list_visible(ref)
+            async for finding in _check_kind(reader, ref):
+                yield finding
         except ResourceNotServed:
             continue
         except KubeError as error:
             yield from_api_error("objects", ref.plural, error)
+
+
+async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding]:
+    total = pending = 0
+    async for obj in scan(reader, ref):
+        total += 1
+        reasons = pending_reasons({**obj, "kind": ref.kind})
+        if not reasons:
             continue
-        pending = [(item, reasons) for item in items if (reasons := pending_reasons({**item, "kind": ref.kind}))]
-        if not pending:
-            yield ok("objects", ref.plural, f"{pluralize(len(items), 'object')} ready" if items else "none")
-        for obj, reasons in pending[:MAX_REPORTED_OBJECTS]:
+        pending += 1
+        if pending <= MAX_REPORTED_OBJECTS:
             yield failed("objects", f"{ref.plural}/{_name(obj)}", "; ".join(reasons), _remedy(ref.plural, obj))
-        if (more := len(pending) - MAX_REPORTED_OBJECTS) > 0:
-            yield failed("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
+    if not pending:
+        yield ok("objects", ref.plural, f"{pluralize(total, 'object')} ready" if total else "none")
+    if (more := pending - MAX_REPORTED_OBJECTS) > 0:
+        yield failed("objects", ref.plural, f"{more} more not ready", f"dns-api get {ref.plural} -A")
 
 
 async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding]:
     """Check that every ready name server answers for every Programmed hosted Zone."""
-    zones = [each for each in (await client.list(ZONES)).items if _is_programmed_hosted_zone(each)]
-    if not zones:
+    zones = scan(Reader(client, ""), ZONES)
+    domains = [each["spec"]["domainName"] async for each in zones if _is_programmed_hosted_zone(each)]
+    if not domains:
         yield skipped("servers", namespace, "no hosted Zone is Programmed", "")
         return
     servers = await list_ready_servers(client, namespace)
@@ -76,12 +88,12 @@ async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding
     dns_client = NetworkDnsClient()
     for server in servers:
         for address in server.addresses:
-            yield await _check_server(dns_client, server, address, [each["spec"]["domainName"] for each in zones])
+            yield await _check_server(dns_client, server, address, domains)
 
 
 async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:
     """Check the keys, signatures and DS records of signed Zones, and the delegations of their hosted children."""
-    zones = await reader.list_visible(ZONES)
+    zones = [each async for each in scan(reader, ZONES)]
     hosted = {each["spec"]["domainName"]: each for each in zones if _is_programmed_hosted_zone(each)}
     cuts = None
     for zone in filter(dnssec_status, zones):
@@ -91,11 +103,10 @@ async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:
         if parent is None or not dnssec_status(hosted[parent]):
             continue
         if cuts is None:
-            specs = [unit["spec"] for unit in await reader.list_visible(ZONE_UNITS)]
             cuts = {
-                (spec["zone"]["domainName"], item["name"])
-                for spec in specs
-                for item in spec.get("recordSets", ())
+                (unit["spec"]["zone"]["domainName"], item["name"])
+                async for unit in scan(reader, ZONE_UNITS, page_items=2)  # A ZoneUnit can have over a megabyte.
+                for item in unit["spec"].get("recordSets", ())
                 if item["type"] == "NS"
             }
         name = domain.removesuffix(f".{parent}")
@@ -125,7 +136,7 @@ def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
 async def check_delegations(reader: Reader) -> AsyncIterator[Finding]:
     """Check that each Zone is delegated to its `status.nameServers`."""
     resolver = DelegationResolver(NetworkDnsClient(), system_resolvers(), TIMEOUT_S)
-    zones = [each for each in await reader.list_visible(ZONES) if (each.get("status") or {}).get("nameServers")]
+    zones = [each async for each in scan(reader, ZONES) if (each.get("status") or {}).get("nameServers")]
     for found in await map_concurrently(partial(_check_delegation, resolver), zones, 8):
         yield found
 

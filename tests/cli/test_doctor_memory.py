@@ -1,0 +1,88 @@
+"""`dns-api doctor` must not endanger a manager whose memory limit it shares."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from cli.doctor import memory
+from cli.doctor.zones import MAX_REPORTED_OBJECTS, check_objects
+from cli.record.access import Reader
+from kube.client import Client
+from kube.transport import ClientConfig
+from tests.kube.fake_api import FakeApi
+from tests.kube.fake_api_fixtures import api
+
+__all__ = ["api"]
+
+MIB = 2**20
+RECORD_SETS = "/apis/dns.appthrust.io/v1alpha1/recordsets"
+
+
+@pytest.fixture
+def cgroup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setattr(memory, "CGROUP", tmp_path)
+    return tmp_path
+
+
+def leave_free(cgroup: Path, free_bytes: int) -> None:
+    (cgroup / "memory.max").write_text(f"{768 * MIB}\n")
+    (cgroup / "memory.stat").write_text(f"anon {768 * MIB - free_bytes}\nfile {free_bytes}\n")
+
+
+def test_free_memory_is_read_from_either_cgroup_version(cgroup: Path) -> None:
+    assert memory.free_bytes(cgroup) is None
+    (cgroup / "memory").mkdir()
+    (cgroup / "memory/memory.limit_in_bytes").write_text("1000\n")
+    (cgroup / "memory/memory.stat").write_text("cache 600\ntotal_rss 400\n")
+    assert memory.free_bytes(cgroup) == 600
+    leave_free(cgroup, 5)
+    assert memory.free_bytes(cgroup) == 5
+
+
+def test_container_without_a_limit_is_never_short(cgroup: Path) -> None:
+    leave_free(cgroup, 0)
+    (cgroup / "memory.max").write_text("max\n")
+    memory.check_free_memory()
+
+
+def test_reserve_applies_only_in_the_container_of_another_process(
+    cgroup: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    leave_free(cgroup, memory.RESERVE_BYTES)
+    memory.check_free_memory()
+    leave_free(cgroup, memory.RESERVE_BYTES - 1)
+    with pytest.raises(memory.LowMemoryError, match="95 MiB"):
+        memory.check_free_memory()
+    monkeypatch.setattr("os.getpid", lambda: 1)
+    memory.check_free_memory()
+
+
+@pytest.fixture
+def many_record_sets(api: FakeApi) -> int:
+    count = 2 * memory.PAGE_ITEMS + 1
+    for number in range(count):
+        api.put(RECORD_SETS, {"metadata": {"namespace": "team", "name": f"r{number}"}})
+    return count
+
+
+@pytest.mark.usefixtures("cgroup")
+async def test_objects_of_all_pages_are_counted(api: FakeApi, many_record_sets: int) -> None:
+    async with Client(ClientConfig(api.url)) as client:
+        findings = [each async for each in check_objects(Reader(client, "team")) if "recordsets" in each.subject]
+    assert len(findings) == MAX_REPORTED_OBJECTS + 1
+    assert f"{many_record_sets - MAX_REPORTED_OBJECTS} more" in findings[-1].message
+
+
+@pytest.mark.usefixtures("many_record_sets")
+async def test_no_further_page_is_read_when_memory_runs_short(api: FakeApi, cgroup: Path) -> None:
+    async def check_while_memory_runs_out(client: Client) -> None:
+        async for finding in check_objects(Reader(client, "team")):
+            if "recordsets" in finding.subject:
+                leave_free(cgroup, 0)
+
+    async with Client(ClientConfig(api.url)) as client:
+        with pytest.raises(memory.LowMemoryError):
+            await check_while_memory_runs_out(client)
+    assert sum(request.path == RECORD_SETS for request in api.requests) == 1
