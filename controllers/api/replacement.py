@@ -16,7 +16,7 @@ from zonemodel.records import RecordType
 
 @dataclass(frozen=True, slots=True)
 class Replacement:
-    """The terminating items at one name, and the items that cannot coexist with them."""
+    """The replaced items at one name (`old`), which are terminating, and their replacements (`new`)."""
 
     old: tuple[ObjectKey, ...]
     new: tuple[ObjectKey, ...]
@@ -30,6 +30,13 @@ def involves_cname(first: RecordType, second: RecordType) -> bool:
     return RecordType.CNAME in (first, second)
 
 
+def can_replace(
+    new: RecordType, old: RecordType, conflicts: Callable[[RecordType, RecordType], bool] = involves_cname
+) -> bool:
+    """Return whether a record set of type `new` takes the place of one of type `old` at the same name."""
+    return new == old or conflicts(new, old)
+
+
 def find_replacements(
     items: Iterable[UnitRecordSet], conflicts: Callable[[RecordType, RecordType], bool] = involves_cname
 ) -> list[Replacement]:
@@ -37,19 +44,17 @@ def find_replacements(
 
     An item whose grant was revoked replaces nothing, so it cannot delay a deletion.
     """
-    items = list(items)
     terminating: dict[str, list[UnitRecordSet]] = {}
+    live = []
     for item in items:
         if item.deletion_requested:
             terminating.setdefault(item.name, []).append(item)
+        elif item.allowed:
+            live.append(item)
     by_name: dict[str, tuple[set[ObjectKey], set[ObjectKey]]] = {}
-    for item in items if terminating else ():
+    for item in live:
         for old in terminating.get(item.name, ()):
-            if (
-                item.allowed
-                and not item.deletion_requested
-                and (old.type == item.type or conflicts(item.type, old.type))
-            ):
+            if can_replace(item.type, old.type, conflicts):
                 old_keys, new_keys = by_name.setdefault(item.name, (set(), set()))
                 old_keys.add(old.key)
                 new_keys.add(item.key)

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Final, cast
 
-from server.answer.compose import EDNS, MAX_NON_EDNS_BYTES, RD, compose, encode_opt, max_response_bytes
 from server.answer.responder import META_TYPES, AnswerPolicy, Responder
+from server.answer.response import EDNS, MAX_NON_EDNS_BYTES, RD, build_response, encode_opt, max_response_bytes
 from server.protocol.wire import ForwardedReply, MalformedQueryError, Reply, Transport, read_question
 from server.zone.catalog import Catalog
 from zonemodel import rdtype
@@ -86,7 +86,7 @@ class CachingMatcher(Matcher):
             return None
         variant, opt, limit_bytes, dnssec_ok = _negotiate_edns(plain["edns"], self._payload_bytes)
         answer = self.responder.compute_answer(question, zone, Transport.UDP, dnssec_ok, limit_bytes)
-        reply, index = compose(packet, end, answer, variant | packet[2] & RD, opt, limit_bytes), zone.index
+        reply, index = build_response(packet, end, answer, variant | packet[2] & RD, opt, limit_bytes), zone.index
         if not (index.exists(question.name) or dnssec_ok):  # With DO, proofs vary by name.
             soa = index.sets[apex][rdtype.SOA].rdatas[0].lower()  # Its names can be compressed against the QNAME.
 

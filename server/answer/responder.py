@@ -7,7 +7,9 @@ from functools import partial
 from typing import Final, Protocol
 
 from server.answer.chaos import CLASS_CHAOS, ChaosConfig
-from server.answer.compose import (
+from server.answer.forward import UpdateForwarder
+from server.answer.query import Query, parse_query
+from server.answer.response import (
     BADCOOKIE,
     BADVERS,
     EDNS,
@@ -19,13 +21,11 @@ from server.answer.compose import (
     RD,
     ErrorResponse,
     Rcode,
-    compose,
+    build_response,
     encode_opt,
     max_response_bytes,
     rotate_addresses,
 )
-from server.answer.forward import UpdateForwarder
-from server.answer.query import Query, parse_query
 from server.protocol.edns import OptionHandler, has_cookie, padding_for
 from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, UPDATE, DeferredReply, Question, Reply, Transport, opcode
 from server.zone.catalog import Catalog
@@ -115,7 +115,7 @@ class Responder:
             return None
         if has_cookie(query.request_options):
             return self._reject(query, query.question, BADCOOKIE)
-        return self._compose(query, query.question, Answer(encode_headers(TRUNCATED, 0, 0, 0), b""))
+        return self._build_reply(query, query.question, Answer(encode_headers(TRUNCATED, 0, 0, 0), b""))
 
     def has_valid_cookie(self, packet: bytes, client: str) -> bool:
         """Return whether the query has a server cookie that was issued to the client's address."""
@@ -148,10 +148,10 @@ class Responder:
         if query.transport:
             answer = compute(_MAX_INLINE_OCTETS)
             if len(answer.body) > _MAX_INLINE_OCTETS:
-                return DeferredReply(lambda: self._compose(query, question, compute(max_octets)))
+                return DeferredReply(lambda: self._build_reply(query, question, compute(max_octets)))
         else:
             answer = compute(max_octets)
-        return self._compose(query, question, answer)
+        return self._build_reply(query, question, answer)
 
     def compute_answer(
         self, question: Question, zone: Zone, transport: Transport, dnssec_ok: bool, max_octets: int
@@ -172,10 +172,10 @@ class Responder:
         answer = self._policy.chaos.answer(question.name, question.qtype, query.client)
         if answer is None:
             return self._reject(query, question, PROHIBITED)
-        return self._compose(query, question, answer)
+        return self._build_reply(query, question, answer)
 
     def _reject(self, query: Query, question: Question, error: ErrorResponse) -> bytes:
-        return self._compose(query, question, error.to_answer(opcode(query.packet)), error)
+        return self._build_reply(query, question, error.to_answer(opcode(query.packet)), error)
 
     def _reply_without_question(self, query: Query, error: ErrorResponse) -> bytes:
         """Build a response with only a header and OPT. A cookie-only query gets NOERROR (RFC 7873 section 5.4)."""
@@ -188,7 +188,9 @@ class Responder:
         flags = bytes((0x80 | packet[2] & 0x78 | _recursion_desired(packet), error.rcode & 0xF))
         return packet[:2] + flags + bytes(7) + bytes((bool(opt),)) + error.extend_opt(opt)
 
-    def _compose(self, query: Query, question: Question, answer: Answer, error: ErrorResponse | None = None) -> bytes:
+    def _build_reply(
+        self, query: Query, question: Question, answer: Answer, error: ErrorResponse | None = None
+    ) -> bytes:
         variant, limit_bytes = _recursion_desired(query.packet), self._limit_bytes(query)
         opt = b""
         if query.edns is not None:
@@ -196,7 +198,7 @@ class Responder:
             opt = encode_opt(self._policy.payload_bytes, dnssec_ok=query.edns.dnssec_ok, options=query.response_options)
         if error is not None:
             opt = error.extend_opt(opt)
-        reply = compose(query.packet, question.end, answer, variant, opt, limit_bytes)
+        reply = build_response(query.packet, question.end, answer, variant, opt, limit_bytes)
         if self._policy.rotate_addresses:
             reply = rotate_addresses(reply, question.end)
         return _add_padding(reply, len(opt)) if opt and query.padded else reply

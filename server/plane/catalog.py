@@ -11,8 +11,8 @@ from typing import Final
 import structlog
 
 from server._native import BulkZone, BulkZoneBuilder, Tables, read_records
-from server.answer.compose import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
 from server.answer.responder import META_TYPES
+from server.answer.response import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
 from server.plane.index import NativeIndex
 from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog

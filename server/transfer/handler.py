@@ -15,7 +15,9 @@ from typing import Final
 
 import structlog
 
-from server.answer.compose import (
+from server.answer.query import Query
+from server.answer.responder import DECLINED, Declined
+from server.answer.response import (
     FORMERR,
     MAX_TCP_BYTES,
     NOT_READY,
@@ -26,8 +28,6 @@ from server.answer.compose import (
     encode_opt,
     max_response_bytes,
 )
-from server.answer.query import Query
-from server.answer.responder import DECLINED, Declined
 from server.observe.counters import TransferCounters
 from server.protocol.edns import EdeCode
 from server.protocol.keyring import Keyring, KeyStore, TsigKey

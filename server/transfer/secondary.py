@@ -14,7 +14,7 @@ from typing import Final
 import structlog
 
 from kube.ratelimit import Backoff
-from server.answer.compose import Rcode
+from server.answer.response import Rcode
 from server.observe.counters import TransferCounters
 from server.protocol.keyring import KeyStore
 from server.protocol.presentation import format_name

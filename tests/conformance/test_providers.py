@@ -264,7 +264,7 @@ def served(case: Scenario) -> list[str]:
 @pytest.mark.slow
 @clouds
 @pytest.mark.parametrize("mode", ["ownership", "lost request", "lost response"])
-def test_name_exists_after_every_batch_of_a_handover(
+def test_name_exists_after_every_batch_of_a_replacement(
     harness: Harness, case: Scenario, cloud: CloudDriver, mode: str
 ) -> None:
     if mode == "ownership":
@@ -336,7 +336,7 @@ def test_cname_replaces_addresses_only_once_it_resolves(harness: Harness, case: 
 @pytest.mark.slow
 @pytest.mark.parametrize("provider", ["hosted"])
 @pytest.mark.parametrize("split", [False, True])
-def test_handover_survives_failed_zone_unit_writes(
+def test_replacement_survives_failed_zone_unit_writes(
     harness: Harness, case: Scenario, monkeypatch: pytest.MonkeyPatch, split: bool
 ) -> None:
     if split:

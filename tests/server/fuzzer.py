@@ -39,7 +39,7 @@ TRACED_FILES: Final = tuple(
         "answer/query.py",
         "answer/matcher.py",
         "answer/responder.py",
-        "answer/compose.py",
+        "answer/response.py",
         "answer/chaos.py",
         "listening/proxy.py",
         "protocol/edns.py",

@@ -12,9 +12,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from server.answer.compose import MAX_TCP_BYTES
 from server.answer.matcher import CachingMatcher, Matcher
 from server.answer.responder import META_TYPES
+from server.answer.response import MAX_TCP_BYTES
 from server.protocol.wire import Transport
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex

@@ -14,8 +14,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from server.answer.compose import compose
 from server.answer.matcher import Matcher
+from server.answer.response import build_response
 from server.config import ZoneFile
 from server.listening.tcp import Connection
 from server.plane.factory import PURE_PYTHON_ENV
@@ -167,7 +167,7 @@ def test_stopping_encoding_early_does_not_change_response(data: ZoneData, limit:
     for owner, qtype in product((*owners, APEX), (A, NS, ANY)):
         packet = bytes(12) + owner + bytes((0, qtype, 0, 1))
         replies = {
-            compose(
+            build_response(
                 packet,
                 len(packet),
                 encode_reply(resolve(index, owner, qtype, None, size_limit), owner, max_octets=size_limit),

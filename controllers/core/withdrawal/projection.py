@@ -1,6 +1,6 @@
 """Projection of provider results onto RecordWithdrawal status.
 
-A result is used only if it passes every staleness check in FENCES: it must match the current RecordWithdrawal,
+A result is used only if it passes all of FRESHNESS_CHECKS: it must match the current RecordWithdrawal,
 ZoneClass, ZoneUnit generation and waiver. Otherwise the withdrawal is reported as unverified.
 """
 
@@ -46,7 +46,7 @@ class ProjectionInputs:
         return next((result for result in results if result.key == self.claim.key), None)
 
 
-FenceCheck = Callable[[ProjectionInputs, UnitWithdrawalStatus], bool]
+FreshnessCheck = Callable[[ProjectionInputs, UnitWithdrawalStatus], bool]
 
 
 def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptance, now: str) -> RecordWithdrawalStatus:
@@ -80,7 +80,7 @@ def project_withdrawal(inputs: ProjectionInputs, acceptance: WithdrawalAcceptanc
 
 def _current_result(inputs: ProjectionInputs) -> UnitWithdrawalStatus | None:
     result = inputs.result
-    return result if result is not None and all(fence(inputs, result) for fence in FENCES) else None
+    return result if result is not None and all(check(inputs, result) for check in FRESHNESS_CHECKS) else None
 
 
 def _unit_is_observed(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
@@ -132,7 +132,7 @@ def _override_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) ->
     )
 
 
-FENCES: Final[tuple[FenceCheck, ...]] = (
+FRESHNESS_CHECKS: Final[tuple[FreshnessCheck, ...]] = (
     _unit_is_observed,
     _item_matches,
     _claim_matches,

@@ -21,53 +21,41 @@ from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
 from controllers.core.zoneunit.guard import GuardedChange
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import MergedZoneUnit, build_item
+from controllers.core.zoneunit.parts import EMPTY_ZONE_UNIT, MergedZoneUnit, build_item
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
 
 @dataclass(frozen=True, slots=True)
-class Fence:
+class StaleResult:
     """A marker that hides an item's result until the provider has observed `part` past `generation`.
 
-    A recreated RecordSet can have the same name and generation as its predecessor. Only the ZoneUnit's generation
+    A re-created RecordSet can have the same name and generation as the previous one. Only the ZoneUnit's generation
     then shows which of the two a result belongs to.
     """
 
     part: int
     generation: int
 
-
-def fence_at(part: int, units: Sequence[ZoneUnit]) -> Fence:
-    """Return a fence at the part's current generation, for an item that is about to be replaced."""
-    return Fence(part, next(unit.meta.generation for unit in units if unit.spec.part == part))
-
-
-def active_fences(fences: Mapping[ObjectKey, Fence], units: Sequence[ZoneUnit]) -> dict[ObjectKey, Fence]:
-    """Return the fences whose new item has been written but not yet observed by the provider."""
-    by_part = {unit.spec.part: unit for unit in units} if fences else {}
-    return {
-        key: fence
-        for key, fence in fences.items()
-        if (unit := by_part.get(fence.part)) is not None
-        and unit.meta.generation > fence.generation >= (unit.status.observed_generation or 0)
-    }
+    def applies_to(self, unit: ZoneUnit) -> bool:
+        """Return whether the new item has been written to `unit`, but the provider has not observed it yet."""
+        is_written = unit.meta.generation > self.generation
+        is_observed = (unit.status.observed_generation or 0) > self.generation
+        return unit.spec.part == self.part and is_written and not is_observed
 
 
-def initial_fences(claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> dict[ObjectKey, Fence]:
-    """Conservatively rebuild the fences that were lost in a restart or leader change.
+def _recover_stale_results(claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> dict[ObjectKey, StaleResult]:
+    """Conservatively rebuild the markers that were lost in a restart or leader change.
 
-    A RecordSet is fenced if it has no result yet and the provider has not observed the latest spec of its part.
+    A RecordSet gets one if it has no result yet and the provider has not observed the latest spec of its part.
     """
     unobserved = {
-        item.key: Fence(unit.spec.part, unit.meta.generation - 1)
+        item.key: StaleResult(unit.spec.part, unit.meta.generation - 1)
         for unit in units
         if (unit.status.observed_generation or 0) < unit.meta.generation
         for item in unit.spec.record_sets
     }
-    if not unobserved:
-        return {}
     return {
         claim.key: unobserved[claim.key]
         for claim in claims
@@ -102,7 +90,7 @@ class _CacheEntry:
 
 @dataclass(slots=True)
 class CompositionCache:
-    """The cached evaluations, up-to-date statuses and fences of one zone.
+    """The cached evaluations, up-to-date statuses and stale results of one zone.
 
     `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
     lost, the user must confirm the remaining changes again.
@@ -115,8 +103,8 @@ class CompositionCache:
     pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     confirmed: frozenset[GuardedChange] = frozenset()
-    fences: dict[ObjectKey, Fence] = field(default_factory=dict)
-    _fences_initialized: bool = False
+    stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
+    _is_recovered: bool = False
     _cache_key: CacheKey = ()
     _zone: tuple[Zone, AcceptanceResult] | None = None
     _entries: dict[ObjectKey, _CacheEntry] = field(default_factory=dict)
@@ -125,7 +113,7 @@ class CompositionCache:
         default_factory=dict
     )
     _up_to_date: dict[ObjectKey, CacheKey] = field(default_factory=dict)
-    _merged: MergedZoneUnit = field(default_factory=lambda: MergedZoneUnit({}, {}, {}, frozenset()))
+    _merged: MergedZoneUnit = field(default_factory=lambda: EMPTY_ZONE_UNIT)
     _namespace_labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
     def observe(self, key: ObjectKey, claim: RecordSet | None) -> None:
@@ -158,22 +146,32 @@ class CompositionCache:
     def mark_if_converged(self, claim: RecordSet, item: UnitRecordSet | None) -> None:
         """Mark an accepted RecordSet with an up-to-date status as converged, unless it needs more work."""
         entry = self._entries.get(claim.key)
-        # The conversion queue discards the results that a reconcile does not request.
-        if entry is None or entry.claim is not claim or isinstance(entry.acceptance, ConversionRequest):
+        if entry is None or entry.claim is not claim:
             return
-        if self.pending.get(claim.key) is not claim:  # It changed during the reconcile.
+        if isinstance(entry.acceptance, ConversionRequest):
+            return  # The conversion queue discards the results that a reconcile does not request.
+        if self.pending.get(claim.key) is not claim:
+            return  # It changed during the reconcile.
+        if claim.deleting or CORE_FINALIZER not in claim.meta.finalizers:
             return
-        retained = CORE_FINALIZER in claim.meta.finalizers and not claim.deleting
-        if retained and item is not None and entry.result is item and claim.key not in self.fences:
+        is_stored = item is not None and entry.result is item
+        if is_stored and claim.key not in self.stale_results:
             self.converged[claim.key] = self.pending.pop(claim.key)
             self._up_to_date.pop(claim.key, None)
 
-    def refresh_fences(self, claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> None:
-        """Drop expired fences. On the first call, also rebuild those of a previous leader."""
-        self.fences = active_fences(self.fences, units)
-        if not self._fences_initialized:
-            self._fences_initialized = True
-            self.fences |= initial_fences(claims, units)
+    def mark_result_stale(self, key: ObjectKey, part: int, units: Sequence[ZoneUnit]) -> None:
+        """Hide the result of an item that the next write to `part` changes."""
+        generation = next(unit.meta.generation for unit in units if unit.spec.part == part)
+        self.stale_results[key] = StaleResult(part, generation)
+
+    def refresh_stale_results(self, claims: Iterable[RecordSet], units: Sequence[ZoneUnit]) -> None:
+        """Drop expired markers. On the first call, also rebuild those of a previous leader."""
+        self.stale_results = {
+            key: stale for key, stale in self.stale_results.items() if any(map(stale.applies_to, units))
+        }
+        if not self._is_recovered:
+            self._is_recovered = True
+            self.stale_results |= _recover_stale_results(claims, units)
 
     def precheck_zone(self, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
         """Return the cached result of `evaluate_and_convert_payload`."""
@@ -201,12 +199,11 @@ class CompositionCache:
         return entry.result
 
     def reuse_if_equal(self, previous: UnitRecordSet, item: UnitRecordSet) -> UnitRecordSet:
-        """Return `previous` if it equals `item`, so that later comparisons can use identity."""
-        if previous is item or previous != item:
+        """Return `previous` if it equals the `item` from `evaluate`, so that later comparisons can use identity."""
+        is_equal = previous is item or previous == item
+        if not is_equal:
             return item
-        entry = self._entries.get(item.key)
-        if entry is not None and entry.result is item:
-            entry.result = previous
+        self._entries[item.key].result = previous
         return previous
 
     def pair_validator(self) -> PairValidator:

@@ -6,21 +6,19 @@ items are left unchanged.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
-from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.record_set import RecordSet
-from controllers.api.replacement import find_replacements, involves_cname, replacement_blocked
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
 from controllers.core.declaration.grant import evaluate_record_set_grant
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
-from controllers.core.declaration.payload_rule import AcceptanceResult, convert_item, resolve_conversion
+from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
 from controllers.core.declaration.zone_rule import (
     check_zone_unit_binding,
@@ -28,16 +26,16 @@ from controllers.core.declaration.zone_rule import (
     has_only_foreign_finalizers,
     validate_references,
 )
-from controllers.core.providercontract.compiler import ClaimKind
-from controllers.core.providercontract.contract import Contract
-from controllers.core.providercontract.conversion import ConversionRequest, Converted
+from controllers.core.providercontract.conversion import Converted
 from controllers.core.withdrawal.inventory import (
     EMPTY_INVENTORY,
     WithdrawalInventory,
     compose_withdrawals,
     with_withdrawals,
 )
-from controllers.core.zoneunit.cache import CompositionCache, fence_at
+from controllers.core.zoneunit.cache import CompositionCache
+from controllers.core.zoneunit.conversion import migrate_storage_version
+from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.guard import (
     AWAITING_BATCH,
     BLOCKED_BY_GUARD,
@@ -45,55 +43,15 @@ from controllers.core.zoneunit.guard import (
     evaluate_guard,
     find_changes,
 )
-from controllers.core.zoneunit.inputs import Resolution, ZoneInputs, class_key_of, contracts_of
-from controllers.core.zoneunit.parts import (
-    MergedZoneUnit,
-    WriteFailure,
-    assign_parts,
-    blocked_members,
-    item_matches_claim,
+from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.zoneunit.parts import MergedZoneUnit, assign_parts, item_matches_claim
+from controllers.core.zoneunit.replacement import (
+    hold_in_accepted_zone,
+    hold_in_rejected_zone,
+    is_generated,
+    may_be_replaced,
 )
 from kube.objects import ObjectKey
-from zonemodel.records import RecordType
-
-
-def migrate_storage_version(
-    current: MergedZoneUnit, zone: Zone, inputs: ZoneInputs
-) -> MergedZoneUnit | ConditionResult:
-    """Convert all stored payloads to the current storage version. If one fails, return its condition instead."""
-    storage = contracts_of(inputs)[1]
-    converted: dict[ObjectKey, UnitRecordSet] = {}
-    for item, acceptance in _convert_stored_items(zone, inputs):
-        resolved = resolve_conversion(acceptance, inputs.conversion_results, storage)
-        if isinstance(resolved, ConditionResult):
-            message = f"Cannot migrate the ZoneUnit entry of RecordSet {item.key}: {resolved.message}"
-            return ConditionResult(resolved.status, resolved.reason, message)
-        converted[item.key] = item.model_copy(update={"options": None, "adoption": None, **resolved.payloads})
-    return current.with_items(converted) if converted else current
-
-
-def migration_requests(zone: Zone, inputs: ZoneInputs) -> list[ConversionRequest]:
-    """Return the webhook conversions that a storage version migration needs."""
-    return [
-        acceptance for _, acceptance in _convert_stored_items(zone, inputs) if isinstance(acceptance, ConversionRequest)
-    ]
-
-
-def _convert_stored_items(zone: Zone, inputs: ZoneInputs) -> Iterator[tuple[UnitRecordSet, AcceptanceResult]]:
-    """Yield each item with a payload in a previous storage version, together with its conversion."""
-    for unit in inputs.units:
-        previous = inputs.versions.previous.get(unit.spec.provider.version)
-        if previous is None:
-            continue
-        for item in unit.spec.record_sets:
-            if item.options is not None or item.adoption is not None:
-                yield item, _convert_stored_item(item, previous, zone, inputs)
-
-
-def _convert_stored_item(item: UnitRecordSet, previous: Resolution, zone: Zone, inputs: ZoneInputs) -> AcceptanceResult:
-    if isinstance(previous, Contract):
-        return convert_item(item, zone, inputs, previous, contracts_of(inputs)[1])
-    return condition_false(Reason.PROVIDER_CONVERSION_FAILED, f"{previous.message}.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,10 +62,11 @@ class Composition:
         current: The ZoneUnit state that the composition is based on.
         zone_result: The Zone's Accepted result, or None to leave it unchanged.
         parts: The desired specs by part number, or None to leave the ZoneUnits unchanged.
+        needs_finalizer: The RecordSets that have an item. Other terminating RecordSets are released.
         change_set: The unconfirmed changes that the change guard applies to.
         blocked: The RecordSets whose changes the guard blocks.
-        held: The RecordSets whose deletion waits for a replacement until `handover_cutoff` passes it.
-        fenced: The RecordSets whose provider result belongs to a previous object with the same name.
+        stale_results: The RecordSets whose provider result belongs to a previous object with the same name.
+        held: The RecordSets whose deletion waits for a replacement until `replacement_cutoff` passes it.
     """
 
     current: MergedZoneUnit
@@ -120,40 +79,40 @@ class Composition:
     change_set: GuardedChangeSet | None = None
     blocked: frozenset[ObjectKey] = frozenset()
     inventory: WithdrawalInventory = EMPTY_INVENTORY
-    fenced: frozenset[ObjectKey] = frozenset()
+    stale_results: frozenset[ObjectKey] = frozenset()
     held: frozenset[ObjectKey] = frozenset()
 
 
-Claims = Mapping[ObjectKey, RecordSet]
-Items = dict[ObjectKey, UnitRecordSet]
 Results = dict[ObjectKey, ConditionResult]
 
 
 def with_pending_claims(inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
-    """Return the inputs with only the RecordSets that need work, so that an edit does not visit the whole zone.
-
-    Nothing is skipped unless the Zone is accepted, because its state then applies to every RecordSet.
-    """
-    zone = inputs.zone
-    if (
-        zone is None
-        or zone.deleting
-        or inputs.versions.previous
-        or any(unit.deleting for unit in inputs.units)
-        or isinstance(_evaluate_zone(zone, inputs, cache), ConditionResult)
-    ):
+    """Return the inputs with only the RecordSets that need work, so that an edit does not visit the whole zone."""
+    if _affects_every_record_set(inputs, cache):
         cache.mark_pending(cache.converged)
     cache.merge(inputs)
     return replace(inputs, record_sets=tuple(cache.pending.values()))
 
 
+def _affects_every_record_set(inputs: ZoneInputs, cache: CompositionCache) -> bool:
+    """Return whether the Zone is in a state that changes the status or the item of converged RecordSets too."""
+    zone = inputs.zone
+    if zone is None or zone.deleting:
+        return True
+    is_migrating = bool(inputs.versions.previous)
+    if is_migrating or any(unit.deleting for unit in inputs.units):
+        return True
+    return isinstance(_evaluate_zone(zone, inputs, cache), ConditionResult)
+
+
 def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Composition:
     """Compute the desired state of one zone. Pass the same `cache` on each reconcile to reuse earlier work."""
     cache = cache or CompositionCache()
-    cache.refresh_fences(inputs.record_sets, inputs.units)
-    composition = _with_withdrawals(_compose_committed(inputs, cache), inputs)
+    cache.refresh_stale_results(inputs.record_sets, inputs.units)
+    composition = _compose_committed(inputs, cache)
+    composition = _with_withdrawals(composition, inputs)
     results = {**composition.record_results, **_foreign_finalizer_results(inputs, composition.current)}
-    return replace(composition, fenced=frozenset(cache.fences), record_results=results)
+    return replace(composition, stale_results=frozenset(cache.stale_results), record_results=results)
 
 
 def _foreign_finalizer_results(inputs: ZoneInputs, current: MergedZoneUnit) -> Results:
@@ -180,91 +139,59 @@ def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Compositi
 
 def _compose_committed(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
     """Compose without the RecordSets that an unfinished dynamic update may have changed. Their items stay as they are."""
-    dynamic = [claim for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels]
-    holders = [claim.key for claim in dynamic if UNDO_ANNOTATION in claim.meta.annotations]
-    namespaces = {key.namespace for key in holders} - inputs.terminating_namespaces
-    if not namespaces or inputs.zone is None or inputs.zone.deleting:
+    paused = _paused_by_dynamic_update(inputs)
+    if not paused:
         return _compose_records(inputs, cache)
-    paused = {
-        claim.key
-        for claim in dynamic
-        if claim.meta.namespace in namespaces
-        and evaluate_record_set_grant(claim, inputs.zone, inputs.labels_of(claim.meta.namespace)).accepted
-    }
     committed = tuple(claim for claim in inputs.record_sets if claim.key not in paused)
     composition = _compose_records(replace(inputs, record_sets=committed), cache)
-    # This result also keeps the holder from converging, so later compositions still see it.
+    # This result also keeps the RecordSet with the undo log from converging, so later compositions still see it.
     waiting = condition_unknown(Reason.RECONCILING, "Waiting for the update gateway to finish or roll back an update.")
+    results = {key: waiting for key, claim in paused.items() if UNDO_ANNOTATION in claim.meta.annotations}
     return replace(
         composition,
-        needs_finalizer=composition.needs_finalizer | (paused & composition.current.items.keys()),
-        record_results={**composition.record_results, **dict.fromkeys(paused.intersection(holders), waiting)},
+        needs_finalizer=composition.needs_finalizer | (paused.keys() & composition.current.items.keys()),
+        record_results={**composition.record_results, **results},
     )
 
 
+def _paused_by_dynamic_update(inputs: ZoneInputs) -> dict[ObjectKey, RecordSet]:
+    """Return the dynamic RecordSets of the namespaces in which the update gateway has an undo log."""
+    zone = inputs.zone
+    # The gateway may never finish an update in a Zone or namespace that is going away, so nothing waits for it there.
+    if zone is None or zone.deleting:
+        return {}
+    dynamic = [claim for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels]
+    updating = {claim.meta.namespace for claim in dynamic if UNDO_ANNOTATION in claim.meta.annotations}
+    updating -= inputs.terminating_namespaces
+    paused = {}
+    for claim in dynamic:
+        namespace = claim.meta.namespace
+        # A tenant can write the annotation itself, so it must not delay the revocation of a grant.
+        if namespace in updating and evaluate_record_set_grant(claim, zone, inputs.labels_of(namespace)).accepted:
+            paused[claim.key] = claim
+    return paused
+
+
 def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition:
+    """Select the composition for the state of the Zone."""
     current = cache.merge(inputs)
-    claims = {claim.key: claim for claim in inputs.record_sets}
     zone = inputs.zone
     if zone is None:
-        return _compose_deletions_only(
-            inputs, current, claims, None, {key: _missing_zone_result(claim, inputs) for key, claim in claims.items()}
-        )
-    if zone.meta.deleting:
-        return _compose_deleting(zone, inputs, current, claims)
-    if any(unit.meta.deleting for unit in inputs.units):
-        terminating = condition_unknown(
+        return _compose_missing(inputs, current)
+    if zone.deleting:
+        return _compose_terminating(zone, inputs, current)
+    if any(unit.deleting for unit in inputs.units):
+        waiting = condition_unknown(
             Reason.RECONCILING, f"Waiting for the previous ZoneUnit {inputs.key} to be deleted."
         )
-        return _compose_deletions_only(inputs, current, claims, terminating, dict.fromkeys(claims, terminating))
+        return _finish_deletions(_draft_deletions(inputs, current, waiting), waiting)
     payloads = _evaluate_zone(zone, inputs, cache)
     if isinstance(payloads, ConditionResult):
-        return _compose_rejected(inputs, current, claims, payloads, cache)
+        return _compose_rejected(inputs, current, payloads, cache)
     migrated = migrate_storage_version(current, zone, inputs)
     if isinstance(migrated, ConditionResult):
-        return _compose_rejected(inputs, current, claims, migrated, cache)
-    return _ZoneComposer(zone, payloads, inputs, current, migrated, claims, cache).run()
-
-
-def apply_finalizer_failures(composition: Composition, finalizer_failures: Mapping[ObjectKey, str]) -> Composition:
-    """Revert the changes of RecordSets whose finalizer could not be added, and report any API error on them."""
-    if not finalizer_failures:
-        return composition
-    updates = {
-        key: condition_unknown(Reason.RECONCILE_ERROR, f"Failed to add the finalizer: {message}")
-        for key, message in finalizer_failures.items()
-        if message
-    }
-    composition = replace(composition, record_results={**composition.record_results, **updates})
-    if composition.parts is None:
-        return composition
-    current = composition.current
-    blocked = blocked_members(current.find_handovers(composition.parts.values()), finalizer_failures)
-    reverted = {*finalizer_failures, *blocked}
-    specs = {part: current.revert(spec, reverted) for part, spec in composition.parts.items()}
-    parts = {
-        part: spec for part, spec in specs.items() if spec.record_sets or not part or part in current.part_of.values()
-    }
-    return replace(composition, parts=parts)
-
-
-def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
-    """Report ReconcileError on the claims whose changes could not be written to the ZoneUnit."""
-    results, zone_result = dict(composition.record_results), composition.zone_result
-    parts = composition.parts or {}
-    handovers = composition.current.find_handovers(parts.values())
-    for part, failure in write_failures.items():
-        spec = parts[part]
-        unwritten = results.keys() & failure.unwritten_claims(spec.record_sets)
-        results |= {key: condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key)) for key in unwritten}
-        for key, blocker in (
-            blocked_members(handovers, unwritten) | blocked_members(handovers, failure.errors)
-        ).items():
-            if key in results and key in composition.current.items:
-                results[key] = condition_unknown(Reason.RECONCILING, replacement_blocked(blocker).message)
-        if part == 0 and (failure.stored is None or failure.stored.zone != spec.zone):
-            zone_result = condition_unknown(Reason.RECONCILE_ERROR, failure.message)
-    return replace(composition, record_results=results, zone_result=zone_result)
+        return _compose_rejected(inputs, current, migrated, cache)
+    return _ZoneComposer(zone, payloads, current, Draft.start(inputs, migrated), cache).run()
 
 
 def _evaluate_zone(zone: Zone, inputs: ZoneInputs, cache: CompositionCache) -> ConditionResult | Converted:
@@ -274,307 +201,274 @@ def _evaluate_zone(zone: Zone, inputs: ZoneInputs, cache: CompositionCache) -> C
     return resolve_conversion(cache.precheck_zone(zone, inputs), inputs.conversion_results, contracts_of(inputs)[1])
 
 
+def _compose_missing(inputs: ZoneInputs, current: MergedZoneUnit) -> Composition:
+    """Compose a Zone that does not exist. Its ZoneUnits stay, because it may be restored or re-created."""
+    missing = condition_unknown(Reason.ZONE_NOT_RESOLVED, f"Zone {inputs.key} does not exist yet.")
+    draft = _draft_deletions(inputs, current, missing)
+    for claim in inputs.record_sets:
+        if not (result := evaluate_zone_ref(claim)).accepted:
+            draft.results[claim.key] = result
+    return _finish_deletions(draft, None)
+
+
 def _compose_rejected(
-    inputs: ZoneInputs, current: MergedZoneUnit, claims: Claims, result: ConditionResult, cache: CompositionCache
+    inputs: ZoneInputs, current: MergedZoneUnit, zone_result: ConditionResult, cache: CompositionCache
 ) -> Composition:
-    return _compose_deletions_only(
-        inputs, current, claims, result, dict.fromkeys(claims, inherit_zone_result(result)), cache
-    )
+    """Compose a Zone that is not accepted. It may recover, so deletions are guarded and wait for their replacements."""
+    draft = _draft_deletions(inputs, current, inherit_zone_result(zone_result))
+    hold_in_rejected_zone(draft)
+    change_set, blocked = _apply_guard(draft, cache)
+    return replace(_finish_deletions(draft, zone_result), change_set=change_set, blocked=blocked)
 
 
-def _missing_zone_result(claim: RecordSet, inputs: ZoneInputs) -> ConditionResult:
-    result = evaluate_zone_ref(claim)
-    return (
-        condition_unknown(Reason.ZONE_NOT_RESOLVED, f"Zone {inputs.key} does not exist yet.")
-        if result.accepted
-        else result
-    )
-
-
-def _compose_deleting(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit, claims: Claims) -> Composition:
+def _compose_terminating(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit) -> Composition:
     """Compose a terminating Zone: wait for the RecordSets that own records, then delete the ZoneUnits.
 
-    Updates are no longer applied. Items without a RecordSet follow the provider's deletion policy. A ZoneUnit
-    that belongs to another domain, Provider or ZoneClass is not deleted.
+    Updates are no longer applied. Items without a RecordSet follow the provider's deletion policy.
     """
     zone_deleting = condition_false(Reason.ZONE_NOT_ACCEPTED, f"Zone {inputs.key} is being deleted.")
+    draft = _draft_deletions(inputs, current, zone_deleting)
     if not check_zone_unit_binding(zone, inputs).accepted:
-        return replace(
-            _compose_deletions_only(inputs, current, claims, None, dict.fromkeys(claims, zone_deleting)),
-            zone_needs_finalizer=False,
-        )
-    if current.items.keys() & claims.keys():
-        composed = {
-            key for key, claim in claims.items() if key in current.items and _is_composed(claim, current.items[key])
-        }
-        return _compose_deletions_only(
-            inputs, current, claims, None, {key: ACCEPTED if key in composed else zone_deleting for key in claims}
-        )
-    zone_remains = inputs.units or has_only_foreign_finalizers(zone.meta)
-    updates = {key: zone_deleting for key, claim in claims.items() if zone_remains and not claim.meta.deleting}
-    return Composition(current, None, updates, delete_units=True, zone_needs_finalizer=bool(inputs.units))
+        # The ZoneUnit belongs to another domain, Provider or ZoneClass, so it is not this Zone's to delete.
+        return replace(_finish_deletions(draft, None), zone_needs_finalizer=False)
+    owners = [claim for claim in inputs.record_sets if claim.key in current.items]
+    if owners:
+        for claim in owners:
+            # Deletion increments the generation, so a terminating RecordSet never matches its item.
+            if claim.deleting or item_matches_claim(claim, current.items[claim.key]):
+                draft.results[claim.key] = ACCEPTED
+        return _finish_deletions(draft, None)
+    results: Results = {}
+    if inputs.units or has_only_foreign_finalizers(zone.meta):
+        # Otherwise the Zone is about to disappear, and the next reconcile reports it as missing.
+        results = {claim.key: zone_deleting for claim in inputs.record_sets if not claim.deleting}
+    return Composition(current, None, results, delete_units=True, zone_needs_finalizer=bool(inputs.units))
 
 
-def _compose_deletions_only(
-    inputs: ZoneInputs,
-    current: MergedZoneUnit,
-    claims: Claims,
-    zone_result: ConditionResult | None,
-    results: Mapping[ObjectKey, ConditionResult],
-    cache: CompositionCache | None = None,
-) -> Composition:
-    """Apply only RecordSet deletions, which proceed even if the Zone is missing or rejected.
+def _draft_deletions(inputs: ZoneInputs, current: MergedZoneUnit, result: ConditionResult) -> Draft:
+    """Start a draft that applies only RecordSet deletions, which proceed whatever the state of the Zone.
 
-    If `cache` is given, the Zone may recover: the change guard applies, and deletions wait for their replacements.
+    Every RecordSet gets `result` as its Accepted condition.
     """
-    items: Items = {}
-    for key, item in current.items.items():
-        if not current.is_deleted(key):
-            deleting = key in claims and claims[key].meta.deleting
-            items[key] = _with_deletion_requested(item) if deleting else item
-    if cache is not None and _is_atomic(inputs):
-        held = _awaiting_successor(current, items, claims, (key for key in claims if key not in items))
-        items.update((key, current.items[key]) for key in held)
-        results = {**results, **held}
-    change_set = _guarded_change_set(inputs, current, items, claims, cache) if cache is not None else None
-    if blocked := _blocked_results(change_set, inputs):
-        items.update((key, current.items[key]) for key in blocked)
-        results = {**results, **blocked}
+    draft = Draft.start(inputs, current)
+    draft.results.update(dict.fromkeys(draft.claims, result))
+    for key in current.items:
+        if current.is_deleted(key):
+            del draft.items[key]
+        elif key in draft.claims and draft.claims[key].deleting:
+            draft.request_deletion(key)
+    return draft
+
+
+def _finish_deletions(draft: Draft, zone_result: ConditionResult | None) -> Composition:
+    """Return the composition of a draft that only deletes items. The rest of each part stays as it is."""
+    units = draft.inputs.units
     parts = None
-    if items != current.items:
-        parts = {unit.spec.part: _with_items(unit.spec, items) for unit in inputs.units}
-    needs_finalizer = frozenset(items) & claims.keys()
+    if draft.items != draft.stored.items:
+        parts = {unit.spec.part: _with_items(unit.spec, draft) for unit in units}
     return Composition(
-        current,
+        draft.stored,
         zone_result,
-        results,
+        draft.results,
         parts,
-        zone_needs_finalizer=bool(inputs.units),
-        needs_finalizer=needs_finalizer,
-        change_set=change_set,
-        blocked=frozenset(blocked),
+        zone_needs_finalizer=bool(units),
+        needs_finalizer=draft.owners,
     )
 
 
-def _guarded_change_set(
-    inputs: ZoneInputs, current: MergedZoneUnit, desired: Items, claims: Claims, cache: CompositionCache
-) -> GuardedChangeSet | None:
+def _with_items(spec: ZoneUnitSpec, draft: Draft) -> ZoneUnitSpec:
+    """Replace a part's items with their values in the draft, dropping those that are absent."""
+    retained = tuple(draft.items[item.key] for item in spec.record_sets if item.key in draft.items)
+    return spec.model_copy(update={"record_sets": retained})
+
+
+def _apply_guard(draft: Draft, cache: CompositionCache) -> tuple[GuardedChangeSet | None, frozenset[ObjectKey]]:
+    """Revert the changes that the guard blocks. Return the change set and the blocked RecordSets."""
+    change_set = _guarded_change_set(draft, cache)
+    if change_set is None or not (change_set.blocked_result or draft.inputs.batch_window_open):
+        return change_set, frozenset()
+    for change in change_set.changes:
+        draft.keep_stored(change.key, BLOCKED_BY_GUARD if change_set.blocked_result else AWAITING_BATCH)
+    return change_set, frozenset(change.key for change in change_set.changes)
+
+
+def _guarded_change_set(draft: Draft, cache: CompositionCache) -> GuardedChangeSet | None:
     """Return the unconfirmed changes that the change guard applies to, if any.
 
     A confirmation stays valid until all its changes are written, because parts are written one at a time.
     """
+    inputs = draft.inputs
     zone = inputs.zone
     guard = inputs.zone_class.spec.change_guard if inputs.zone_class is not None else None
     if guard is None or zone is None or zone.meta.namespace in inputs.terminating_namespaces:
         cache.confirmed = frozenset()
         return None
-    changes = find_changes(current, desired, claims, inputs.terminating_namespaces)
+    changes = find_changes(draft.stored, draft.items, draft.claims, inputs.terminating_namespaces)
     cache.confirmed &= changes
     pending = changes - cache.confirmed
-    change_set = evaluate_guard(guard, current, pending)
+    change_set = evaluate_guard(guard, draft.stored, pending)
     if change_set is not None and change_set.is_confirmed_by(zone.meta.annotations.get(CONFIRM_CHANGE)):
         cache.confirmed = changes
         return None
     return change_set
 
 
-def _blocked_results(change_set: GuardedChangeSet | None, inputs: ZoneInputs) -> Results:
-    """Return the conditions of the RecordSets whose changes are blocked or still being batched."""
-    if change_set is None or not (change_set.blocked_result or inputs.batch_window_open):
-        return {}
-    return {
-        change.key: BLOCKED_BY_GUARD if change_set.blocked_result else AWAITING_BATCH for change in change_set.changes
-    }
-
-
 @dataclass(frozen=True, slots=True)
 class _ZoneComposer:
-    """The composer for an accepted Zone. `migrated` is `current` converted to the storage version."""
+    """The composer for an accepted Zone.
+
+    The draft starts from `current` converted to the storage version. `updates` collects the new items of edited
+    RecordSets.
+    """
 
     zone: Zone
     payloads: Converted
-    inputs: ZoneInputs
     current: MergedZoneUnit
-    migrated: MergedZoneUnit
-    claims: Claims
+    draft: Draft
     cache: CompositionCache
-    items: Items = field(default_factory=dict)
-    results: Results = field(default_factory=dict)
+    updates: dict[ObjectKey, UnitRecordSet] = field(default_factory=dict)
 
     def run(self) -> Composition:
+        """Apply deletions and updates, guard them, and then admit new RecordSets into the names that are free."""
         pending = self._pending_keys()
-        changed = self._carry_over(pending)
-        additions = [claim for key, claim in self.claims.items() if key not in self.items and not claim.meta.deleting]
-        held: Results = {}
-        if additions or (changed and self.cache.has_pair_rules):
-            related = find_related(self.items, [*additions, *(claim for claim, _ in changed)])
-            owners = self._build_owner_index(related)
-            self._apply_updates(changed, owners)
-            change_set, blocked = self._apply_guard()
-            # Blocked updates were reverted, so check additions against a rebuilt index.
-            self._admit(additions, self._build_owner_index(related) if blocked else owners, related)
-            if (held := self._hold_deletions(additions)) and change_set is not None:
-                changes = frozenset(change for change in change_set.changes if change.key not in held)
-                change_set = replace(change_set, changes=changes) if changes else None
-        else:
-            self.items.update((claim.key, item) for claim, item in changed)
-            change_set, blocked = self._apply_guard()
-        self._add_fences(item for _, item in changed)
-        needs_finalizer = frozenset(key for key in self.claims if key in self.items)
+        for key in pending:
+            self._reconcile_item(key)
+        self._apply_updates()
+        # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
+        change_set, blocked = _apply_guard(self.draft, self.cache)
+        additions = self._additions()
+        self._admit(additions)
+        held = hold_in_accepted_zone(self.draft, additions)
+        self._mark_stale_results()
         return Composition(
             self.current,
             ACCEPTED,
-            self.results,
+            self.draft.results,
             self._build_parts(pending, additions),
             zone_needs_finalizer=True,
-            needs_finalizer=needs_finalizer,
-            change_set=change_set,
-            blocked=frozenset(blocked),
-            held=frozenset(key for key in held if not _is_generated(self.claims[key])),
+            needs_finalizer=self.draft.owners,
+            change_set=change_set.without(held) if change_set is not None else None,
+            blocked=blocked,
+            # A generated RecordSet waits without a time limit, so it needs no polling.
+            held=frozenset(key for key in held if not is_generated(self.draft.claims[key])),
         )
-
-    def _add_fences(self, changed: Iterable[UnitRecordSet]) -> None:
-        """Fence items that changed without a new generation, which happens when a RecordSet is recreated."""
-        for item in changed:
-            key, previous = item.key, self.current.items[item.key]
-            if self.items[key] is item and previous.observed_generation == item.observed_generation:
-                self.cache.fences[key] = fence_at(self.current.part_of[key], self.inputs.units)
 
     def _pending_keys(self) -> list[ObjectKey]:
         """Return the keys of the existing items that are not converged."""
-        items, converged = self.migrated.items, self.cache.converged
-        claimed = [key for key in self.claims if key in items]
+        items, converged = self.current.items, self.cache.converged
+        claimed = [key for key in self.draft.claims if key in items]
         has_orphans = len(claimed) + len(converged) < len(items)
+        # Only items without a RecordSet require a scan of the whole zone.
         return [key for key in items if key not in converged] if has_orphans else claimed
 
+    def _reconcile_item(self, key: ObjectKey) -> None:
+        """Drop an existing item, request its deletion or evaluate its RecordSet."""
+        draft = self.draft
+        if self.current.is_deleted(key):
+            del draft.items[key]
+            return
+        claim, item = draft.claims.get(key), draft.items[key]
+        if claim is None:  # The RecordSet may be restored, so its records stay.
+            return
+        if claim.deleting:
+            draft.request_deletion(key)
+            draft.results[key] = ACCEPTED
+            return
+        # The name and type are immutable, so they differ only if the RecordSet was re-created.
+        is_other_record = (claim.spec.name, claim.spec.type) != (item.name, item.type)
+        if is_other_record or may_be_replaced(draft, item):
+            draft.request_deletion(key)
+            message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
+            draft.results[key] = condition_unknown(Reason.RECONCILING, message)
+            return
+        self._evaluate_owner(claim, item)
+
+    def _evaluate_owner(self, claim: RecordSet, item: UnitRecordSet) -> None:
+        """Evaluate a RecordSet that already has an item. If it is rejected, the item keeps its records."""
+        evaluated = self.cache.evaluate(claim, self.zone, self.draft.inputs)
+        if isinstance(evaluated, ConditionResult):
+            self.draft.results[claim.key] = evaluated
+            if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE:
+                self.draft.items[claim.key] = item.model_copy(update={"allowed": False})
+            return
+        self.draft.results[claim.key] = ACCEPTED
+        if self.cache.reuse_if_equal(item, evaluated) is not item:
+            self.updates[claim.key] = evaluated
+
+    def _apply_updates(self) -> None:
+        """Apply the updates that pass the Provider's pair rules, oldest RecordSet first."""
+        if not self.updates:
+            return
+        conflicts: Results = {}
+        # An update keeps its name and type, so only rules that read other fields can make it conflict.
+        if self.cache.has_pair_rules:
+            edited = sort_by_age(self.draft.claims[key] for key in self.updates)
+            owners = self._build_owner_index(find_related(self.draft.items, edited))
+            conflicts = owners.update(self.updates[claim.key] for claim in edited)
+        self.draft.results.update(conflicts)
+        self.draft.items.update((key, item) for key, item in self.updates.items() if key not in conflicts)
+
+    def _additions(self) -> list[RecordSet]:
+        """Return the RecordSets that need an item, oldest first."""
+        without_item = (claim for key, claim in self.draft.claims.items() if key not in self.draft.items)
+        return sort_by_age(claim for claim in without_item if not claim.deleting)
+
+    def _admit(self, additions: Sequence[RecordSet]) -> None:
+        """Add the new RecordSets that are valid and have no conflicts."""
+        if not additions:
+            return
+        draft = self.draft
+        related = find_related(draft.items, additions)
+        owners = self._build_owner_index(related)
+        occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related))
+        for claim in additions:
+            evaluated = self.cache.evaluate(claim, self.zone, draft.inputs)
+            if isinstance(evaluated, ConditionResult):
+                draft.results[claim.key] = evaluated
+                continue
+            result = draft.results[claim.key] = owners.admit(evaluated, occlusion)
+            if result.accepted:
+                draft.items[claim.key] = evaluated
+
     def _build_owner_index(self, keys: Sequence[ObjectKey]) -> OwnerIndex:
-        owners = OwnerIndex(self.cache.pair_validator(), _is_atomic(self.inputs))
+        owners = OwnerIndex(self.cache.pair_validator(), self.draft.inputs.has_atomic_replacement)
         for key in keys:
-            owners.add(self.items[key], claim_exists=key in self.claims or key in self.cache.converged)
+            owners.add(self.draft.items[key], claim_exists=key in self.draft.claims or key in self.cache.converged)
         return owners
 
-    def _is_released(self, item: UnitRecordSet) -> bool:
-        """Return whether a terminating item may have a successor, so that a recreated RecordSet must not revive it."""
-        if not item.deletion_requested or not _is_atomic(self.inputs):
-            return False
-        return any(each.name == item.name and each.key != item.key for each in self.migrated.items.values()) or any(
-            each.spec.name == item.name and each.key != item.key for each in self.claims.values()
-        )
-
-    def _hold_deletions(self, additions: Iterable[RecordSet]) -> Results:
-        """Keep records until their replacement is admitted, and return the conditions of their RecordSets.
-
-        A CNAME waits for both A and AAAA, which are deleted one at a time. A user may never delete the second one, so
-        only generated records are kept indefinitely.
-        """
-        waiting = [
-            claim.key
-            for claim in additions
-            if claim.key not in self.items
-            and (_is_generated(claim) or self.results[claim.key].reason is Reason.RECORD_SET_CONFLICT)
-        ]
-        terminating = any(self.items[key].deletion_requested for key in self.claims if key in self.items)
-        if not waiting or not terminating or not _is_atomic(self.inputs):
-            return {}
-        replaced = {key for each in find_replacements(self.items.values()) for key in each.old}
-        live = {(item.name, item.type) for item in self.items.values() if not item.deletion_requested}
-        other_family = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
-        held, cutoff = {}, self.inputs.handover_cutoff
-        for key, result in _awaiting_successor(self.migrated, self.items, self.claims, waiting).items():
-            claim = self.claims[key]
-            is_recent = cutoff is not None and (claim.meta.deletion_timestamp or "") > cutoff
-            is_dual_stack = (claim.spec.name, other_family.get(claim.spec.type)) in live
-            if key not in replaced and ((is_recent and is_dual_stack) or _is_generated(claim)):
-                self.items[key] = self.migrated.items[key]
-                self.results[key] = held[key] = result
-        return held
-
-    def _apply_guard(self) -> tuple[GuardedChangeSet | None, Results]:
-        """Revert the changes that the guard blocks. Return the change set and the blocked RecordSets' conditions."""
-        change_set = _guarded_change_set(self.inputs, self.migrated, self.items, self.claims, self.cache)
-        blocked = _blocked_results(change_set, self.inputs)
-        if blocked:
-            self.items.update((key, self.migrated.items[key]) for key in blocked)
-            self.results.update(blocked)
-        return change_set, blocked
-
-    def _carry_over(self, pending: Iterable[ObjectKey]) -> list[tuple[RecordSet, UnitRecordSet]]:
-        """Copy the existing items, and return the changed RecordSets with their new items."""
-        changed = []
-        self.items.update(self.migrated.items)
-        for key in pending:
-            if self.current.is_deleted(key):
-                del self.items[key]
-                continue
-            claim, item = self.claims.get(key), self.items[key]
-            if claim is None:
-                continue
-            if claim.meta.deleting:
-                self.items[key] = _with_deletion_requested(item)
-                self.results[key] = ACCEPTED
-            elif claim.spec.type != item.type or claim.spec.name != item.name or self._is_released(item):
-                self.items[key] = _with_deletion_requested(item)
-                message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
-                self.results[key] = condition_unknown(Reason.RECONCILING, message)
-            elif (new := self._evaluate_owner(claim, item)) is not item:
-                changed.append((claim, new))
-        return changed
-
-    def _evaluate_owner(self, claim: RecordSet, item: UnitRecordSet) -> UnitRecordSet:
-        """Return the desired item of a RecordSet that is already in the ZoneUnit.
-
-        A rejected RecordSet keeps its existing item. If its grant was revoked, the item is marked `allowed:
-        false`.
-        """
-        evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
-        if isinstance(evaluated, UnitRecordSet):
-            self.results[claim.key] = ACCEPTED
-            return self.cache.reuse_if_equal(item, evaluated)
-        self.results[claim.key] = evaluated
-        if evaluated.reason is Reason.NOT_ALLOWED_BY_ZONE and item.allowed:
-            self.items[claim.key] = item.model_copy(update={"allowed": False})
-        return item
-
-    def _apply_updates(self, changed: list[tuple[RecordSet, UnitRecordSet]], owners: OwnerIndex) -> None:
-        """Apply the updates that pass the Provider's pair rules."""
-        desired = {claim.key: item for claim, item in changed}
-        if self.cache.has_pair_rules:
-            errors = owners.update(desired[claim.key] for claim in sort_by_age(claim for claim, _ in changed))
-            self.results.update(errors)
-            desired = {key: item for key, item in desired.items() if key not in errors}
-        self.items.update(desired)
-
-    def _admit(self, additions: list[RecordSet], owners: OwnerIndex, related: Sequence[ObjectKey]) -> None:
-        """Add new RecordSets that have no conflicts, oldest first."""
-        occlusion = OcclusionIndex(self.zone, self.inputs, (self.items[key] for key in related))
-        for claim in sort_by_age(additions):
-            evaluated = self.cache.evaluate(claim, self.zone, self.inputs)
-            result = evaluated if isinstance(evaluated, ConditionResult) else owners.admit(evaluated, occlusion)
-            self.results[claim.key] = result
-            if isinstance(evaluated, UnitRecordSet) and result.accepted:
-                self.items[claim.key] = evaluated
+    def _mark_stale_results(self) -> None:
+        """Hide the results of items that change without a new generation, because their RecordSet was re-created."""
+        for key, item in self.updates.items():
+            is_applied = self.draft.items[key] is item
+            if is_applied and self.current.items[key].observed_generation == item.observed_generation:
+                self.cache.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
 
     def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:
-        existing = {unit.spec.part: unit.spec for unit in self.inputs.units}
-        changed = {self.current.part_of[key] for key in pending} if self.cache.converged else set(existing)
-        keys = [item.key for part in changed for item in existing[part].record_sets]
-        keys += [claim.key for claim in sort_by_age(additions)]
-        placed = assign_parts(
-            (self.items[key] for key in dict.fromkeys(keys) if key in self.items),
-            self.current.part_of,
-            (spec for part, spec in existing.items() if part not in changed),
-        )
+        """Return the desired spec of every part that is still needed."""
+        placed = self._place_items(pending, additions)
+        existing = {unit.spec.part for unit in self.draft.inputs.units}
         # List a part only after it exists, so that a listed but missing part always indicates data loss.
-        extra_parts = tuple(part for part in placed if part and part in existing)
-        provider = ProviderRef(name=self.zone.spec.provider.name, version=contracts_of(self.inputs)[1].version.name)
-        zone = self._build_unit_zone()
-        empty = ZoneUnitSpec(provider=provider, zone=zone)
-        return {
-            part: empty.model_copy(
-                update={"part": part, "parts": () if part else extra_parts, "record_sets": tuple(items)}
-            )
-            for part, items in placed.items()
+        listed = tuple(sorted((placed.keys() & existing) - {0}))
+        storage = contracts_of(self.draft.inputs)[1]
+        provider = ProviderRef(name=self.zone.spec.provider.name, version=storage.version.name)
+        empty = ZoneUnitSpec(provider=provider, zone=self._build_unit_zone())
+        specs = {
+            part: empty.model_copy(update={"part": part, "record_sets": tuple(items)}) for part, items in placed.items()
         }
+        specs[0] = specs[0].model_copy(update={"parts": listed})
+        return specs
+
+    def _place_items(
+        self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]
+    ) -> dict[int, list[UnitRecordSet]]:
+        """Group the items by part. Parts that hold only converged items are reused without reading them."""
+        specs = {unit.spec.part: unit.spec for unit in self.draft.inputs.units}
+        changed = {self.current.part_of[key] for key in pending} if self.cache.converged else set(specs)
+        keys = [item.key for part in changed for item in specs[part].record_sets]
+        keys += [claim.key for claim in additions]
+        items = [self.draft.items[key] for key in dict.fromkeys(keys) if key in self.draft.items]
+        unchanged = [specs[part] for part in specs.keys() - changed]
+        return assign_parts(items, self.current.part_of, unchanged)
 
     def _build_unit_zone(self) -> UnitZone:
         meta, zone_class = self.zone.meta, class_key_of(self.zone)
@@ -584,69 +478,5 @@ class _ZoneComposer:
             domain_name=self.zone.spec.domain_name,
             zone_class_ref=FullRef(namespace=zone_class.namespace, name=zone_class.name),
             adoption=self.payloads.payloads.get("adoption"),
-            parent_refs=self.inputs.authority.parent_refs or None,
+            parent_refs=self.draft.inputs.authority.parent_refs or None,
         )
-
-
-def _is_atomic(inputs: ZoneInputs) -> bool:
-    storage = inputs.versions.storage
-    return isinstance(storage, Contract) and bool(storage.version.zone_unit.atomic_replacement)
-
-
-def _awaiting_successor(
-    current: MergedZoneUnit, desired: Items, claims: Claims, waiting: Iterable[ObjectKey]
-) -> Results:
-    """Return a condition for each new deletion that a `waiting` RecordSet from the same source would replace."""
-    successors: dict[tuple[str, ...], list[RecordSet]] = {}
-    for key in waiting:
-        if not claims[key].meta.deleting:
-            successors.setdefault(_source(claims[key]), []).append(claims[key])
-    return {
-        key: condition_unknown(Reason.RECONCILING, replacement_blocked(successor.key).message)
-        for key, item in desired.items()
-        if item.deletion_requested and item.allowed and not current.items[key].deletion_requested
-        for successor in successors.get(_source(claims[key]), ())
-        if item.type is successor.spec.type or involves_cname(item.type, successor.spec.type)
-    }
-
-
-def _is_generated(claim: RecordSet) -> bool:
-    return OWNER_NAME_LABEL in claim.meta.labels
-
-
-def _source(claim: RecordSet) -> tuple[str, ...]:
-    """Identify a RecordSet's namespace and DNS name, and the namespace of the endpoints that share it, if any."""
-    return claim.meta.namespace, claim.spec.name, claim.meta.labels.get(OWNER_NAMESPACE_LABEL, "")
-
-
-def _is_composed(claim: RecordSet, item: UnitRecordSet) -> bool:
-    """Return whether an item reflects the RecordSet. The generation bump caused by deletion is ignored."""
-    return claim.meta.deleting or item_matches_claim(claim, item)
-
-
-def _with_deletion_requested(item: UnitRecordSet) -> UnitRecordSet:
-    return item if item.deletion_requested else item.model_copy(update={"deletion_requested": True})
-
-
-def _with_items(spec: ZoneUnitSpec, items: Items) -> ZoneUnitSpec:
-    """Replace a part's items with their values in `items`, dropping those that are absent."""
-    retained = tuple(items[item.key] for item in spec.record_sets if item.key in items)
-    return spec.model_copy(update={"record_sets": retained})
-
-
-def conversion_requests(inputs: ZoneInputs, cache: CompositionCache) -> list[ConversionRequest] | None:
-    """Return the webhook conversions that a zone needs, or None if the Zone is missing, terminating or not accepted.
-
-    Rejected and terminating RecordSets are skipped.
-    """
-    zone = inputs.zone
-    if zone is None or zone.meta.deleting or not validate_references(zone, inputs).accepted:
-        return None
-    served = contracts_of(inputs)[0]
-    results = [cache.precheck_zone(zone, inputs)]
-    if served.webhook(ClaimKind.RECORD_SET) is not None:
-        results += [
-            cache.precheck_record_set(claim, zone, inputs) for claim in inputs.record_sets if not claim.meta.deleting
-        ]
-    requests = [acceptance for acceptance in results if isinstance(acceptance, ConversionRequest)]
-    return requests + migration_requests(zone, inputs) if inputs.versions.previous else requests

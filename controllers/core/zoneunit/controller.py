@@ -34,7 +34,7 @@ from controllers.api.record_withdrawal import (
 )
 from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_class import ZoneClass
-from controllers.api.zone_unit import ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.authority import consent_inputs, overlap_keys
 from controllers.core.declaration.owner import find_hidden
 from controllers.core.declaration.zone_rule import deletion_blocked_reason, validate_references
@@ -45,14 +45,8 @@ from controllers.core.withdrawal.informer import claim_key_of, withdrawal_zone_k
 from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.cache import CompositionCache
-from controllers.core.zoneunit.compose import (
-    Composition,
-    apply_finalizer_failures,
-    apply_write_failures,
-    compose,
-    conversion_requests,
-    with_pending_claims,
-)
+from controllers.core.zoneunit.compose import Composition, compose, with_pending_claims
+from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.guard import BatchWindow
 from controllers.core.zoneunit.inputs import (
     CLASS_INDEX,
@@ -70,6 +64,7 @@ from controllers.core.zoneunit.projection import (
     project_zone,
     strip_provider_status,
 )
+from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
 from controllers.runtime import metrics
 from controllers.runtime.controller import Controller, Requeue, Watches, old_and_new
@@ -133,8 +128,8 @@ PROVISIONAL_STATUS_DELAY_S: Final = 1.0
 CONFLICT_RETRY_S: Final = 0.2
 REJECTED_RETRY_S: Final = 10.0
 MAX_COOLDOWN_S: Final = 2.0
-HANDOVER_GRACE: Final = timedelta(seconds=30)
-HANDOVER_POLL_S: Final = 5.0
+REPLACEMENT_GRACE: Final = timedelta(seconds=30)
+REPLACEMENT_POLL_S: Final = 5.0
 TIME_SLICE_S: Final = 0.02
 T = TypeVar("T")
 
@@ -196,16 +191,8 @@ class CoreReconciler:
         if await self._warm_cache(inputs, cache):
             inputs = self._gather(key, cache)
         # The authority rule needs current inputs. Nothing is awaited between here and marking this zone as being written.
-        if (requests := conversion_requests(inputs, cache)) is not None:
-            inputs = replace(inputs, conversion_results=self.conversions.submit(key, requests))
-        inputs = replace(inputs, handover_cutoff=format_time(self._wall_clock() - HANDOVER_GRACE))
-        composition = compose(inputs, cache)
-        remaining_s = self._batch_window.remaining_s(key, composition.change_set)
-        if remaining_s and not composition.blocked:
-            composition = compose(replace(inputs, batch_window_open=True), cache)
-        self._blocked_zones.update(
-            key, composition.change_set is not None and composition.change_set.blocked_result is not None
-        )
+        inputs = self._complete_inputs(inputs, cache)
+        composition, batch_wait_s = self._compose_batched(inputs, cache)
         if inputs.zone is not None and _acquires_names(inputs, composition):
             if self._overlaps.has_unseen_write(inputs.zone, is_new=not inputs.units):
                 return Requeue(CONFLICT_RETRY_S)
@@ -220,14 +207,30 @@ class CoreReconciler:
         started = self._clock()
         removal_failures = await self._writer.remove_finalizers(inputs, composition)
         self.controller.exclude_from_cooldown(key, self._clock() - started)
-        status_retry_s = await self._project(inputs, composition, cache)
+        status_wait_s = await self._project(inputs, composition, cache)
         self._prune_cache(inputs, cache)
-        finalizer_retry_s = min(
-            (_finalizer_retry_s(item) for item in (*finalizer_failures.values(), *removal_failures.values())),
-            default=0.0,
+        return _requeue_at_earliest(
+            batch_wait_s,
+            status_wait_s,
+            REPLACEMENT_POLL_S if composition.held else 0.0,
+            *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
-        waits_s = (remaining_s, status_retry_s, finalizer_retry_s, HANDOVER_POLL_S if composition.held else 0.0)
-        return min((Requeue(wait_s) for wait_s in waits_s if wait_s), key=lambda item: item.after_s, default=None)
+
+    def _complete_inputs(self, inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
+        """Add the inputs that do not come from the informers: conversion results and the time."""
+        if (requests := conversion_requests(inputs, cache)) is not None:
+            inputs = replace(inputs, conversion_results=self.conversions.submit(inputs.key, requests))
+        return replace(inputs, replacement_cutoff=format_time(self._wall_clock() - REPLACEMENT_GRACE))
+
+    def _compose_batched(self, inputs: ZoneInputs, cache: CompositionCache) -> tuple[Composition, float]:
+        """Compose, deferring guarded changes while their batch is open. Also return the seconds until it closes."""
+        composition = compose(inputs, cache)
+        remaining_s = self._batch_window.remaining_s(inputs.key, composition.change_set)
+        if remaining_s and not composition.blocked:
+            composition = compose(replace(inputs, batch_window_open=True), cache)
+        is_blocked = composition.change_set is not None and composition.change_set.blocked_result is not None
+        self._blocked_zones.update(inputs.key, is_blocked)
+        return composition, remaining_s
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
         return with_pending_claims(gather(self._informers, self._contracts, key, cache.namespaces), cache)
@@ -235,12 +238,7 @@ class CoreReconciler:
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
         """Evaluate uncached RecordSets in time slices, and return whether other tasks ran in between."""
         zone = inputs.zone
-        if (
-            len(inputs.record_sets) <= 1
-            or zone is None
-            or zone.meta.deleting
-            or not validate_references(zone, inputs).accepted
-        ):
+        if zone is None or zone.deleting or not validate_references(zone, inputs).accepted:
             return False
         cache.precheck_zone(zone, inputs)
         started = yielded_at = time.perf_counter()
@@ -290,50 +288,30 @@ class CoreReconciler:
     ) -> Iterator[tuple[ResourceRef, Claim, ProjectedStatus]]:
         """Yield the claims whose status is out of date, with their desired status."""
         now = format_time(self._wall_clock())
-        current = composition.current
-        if inputs.zone is not None:
-            deleting = inputs.zone.meta.deleting
-            remaining = [claim.key for claim in inputs.record_sets if deleting and claim.key in current.items]
-            guard_result = composition.change_set.blocked_result if composition.change_set is not None else None
-            withdrawals = [claim.key for claim in inputs.withdrawals if deleting]
-            projected = project_zone(
-                inputs.zone,
-                composition.zone_result,
-                inputs.units,
-                remaining,
-                now,
-                guard_result=guard_result,
-                withdrawals=withdrawals,
-                blocked_reason=deletion_blocked_reason(inputs) if deleting else "",
-                read_error=self._read_error,
-            )
-            if projected.status != inputs.zone.status:
-                yield ZONES, inputs.zone, projected
+        if (zone := inputs.zone) is not None:
+            projected = self._project_zone(zone, inputs, composition, now)
+            if projected.status != zone.status:
+                yield ZONES, zone, projected
         for withdrawal, projected in changed_withdrawals(inputs, composition.inventory, now):
             yield RECORD_WITHDRAWALS, withdrawal, projected
-        items = [current.items[claim.key] for claim in inputs.record_sets if claim.key in current.items]
-        items += current.delegations.values() if items else ()
-        hidden = find_hidden(items, inputs.zone.spec.domain_name) if inputs.zone is not None else {}
-        for claim in inputs.record_sets:
-            acceptance = composition.record_results.get(claim.key)
-            if acceptance is None:
-                continue
-            item = current.items.get(claim.key)
-            result = current.results.get(claim.key) if claim.key not in composition.fenced else None
-            hidden_by = hidden.get(claim.key)
-            cache_key = (claim, acceptance, item, result, hidden_by)
-            if cache.is_up_to_date(claim.key, cache_key):
-                continue
-            blocked = claim.key in composition.blocked
-            projected = project_record_set(
-                claim, inputs.key, acceptance, item, result, now, blocked=blocked, hidden_by=hidden_by
+        for claim, projected in _changed_record_sets(inputs, composition, cache, now):
+            yield RECORD_SETS, claim, projected
+
+    def _project_zone(self, zone: Zone, inputs: ZoneInputs, composition: Composition, now: str) -> ProjectedStatus:
+        if zone.deleting:
+            return project_zone(
+                zone,
+                composition.zone_result,
+                inputs.units,
+                [claim.key for claim in inputs.record_sets if claim.key in composition.current.items],
+                now,
+                withdrawals=[claim.key for claim in inputs.withdrawals],
+                blocked_reason=deletion_blocked_reason(inputs),
             )
-            if projected.status != claim.status:
-                yield RECORD_SETS, claim, projected
-            else:
-                cache.mark_up_to_date(claim.key, cache_key)
-                if acceptance.accepted:
-                    cache.mark_if_converged(claim, item)
+        guard_result = composition.change_set.blocked_result if composition.change_set is not None else None
+        return project_zone(
+            zone, composition.zone_result, inputs.units, (), now, guard_result=guard_result, read_error=self._read_error
+        )
 
     async def _write_status(
         self, ref: ResourceRef, claim: Claim, projected: ProjectedStatus, inputs: ZoneInputs
@@ -343,7 +321,7 @@ class CoreReconciler:
             with suppress(NotFound):
                 await send_patch(self._client, status_patch(ref, claim.meta, status))
             is_new = not claim.status.conditions
-            if is_new and inputs.zone and (warning := limit_warning(inputs.key, len(inputs.withdrawals))):
+            if is_new and inputs.zone is not None and (warning := limit_warning(inputs.key, len(inputs.withdrawals))):
                 zone = ObjectReference.from_meta(ZONES, inputs.zone.meta)
                 self._recorder.event(zone, EventType.WARNING, "WithdrawalLimitApproaching", warning)
         else:
@@ -405,9 +383,8 @@ class CoreReconciler:
     def _observe_record_set(self, change: Change[RecordSet]) -> Iterator[ObjectKey]:
         """Update the caches of the RecordSet's old and new Zone, and yield their keys."""
         for zone in keys_for_record_set(change):
-            self._caches[zone].observe(
-                change.key, change.new if change.new and zone_key_of(change.new) == zone else None
-            )
+            is_member = change.new is not None and zone_key_of(change.new) == zone
+            self._caches[zone].observe(change.key, change.new if is_member else None)
             yield zone
 
     def _keys_for_zone_class(self, change: Change[ZoneClass]) -> Iterator[ObjectKey]:
@@ -419,11 +396,8 @@ class CoreReconciler:
     def _keys_for_waiver(self, change: Change[RecordWithdrawalWaiver]) -> Iterator[ObjectKey]:
         """Yield the Zone of the withdrawal that a waiver references. Status-only changes are ignored."""
         withdrawal_informers = self._informers.withdrawals
-        if withdrawal_informers is None or (
-            change.old
-            and change.new
-            and (change.old.meta.uid, change.old.meta.generation) == (change.new.meta.uid, change.new.meta.generation)
-        ):
+        assert withdrawal_informers is not None, "waivers are watched only if withdrawals are enabled"
+        if not _changes_spec(change):
             return
         claims = [withdrawal_informers.claims.get(claim_key_of(waiver)) for waiver in old_and_new(change)]
         yield from {withdrawal_zone_key(claim) for claim in claims if claim is not None}
@@ -443,6 +417,13 @@ class CoreReconciler:
             yield from {withdrawal_zone_key(claim) for claim in claims}
 
 
+def _changes_spec(change: Change[RecordWithdrawalWaiver]) -> bool:
+    old, new = change.old, change.new
+    if old is None or new is None:
+        return True
+    return (old.meta.uid, old.meta.generation) != (new.meta.uid, new.meta.generation)
+
+
 def keys_for_zone(change: Change[Zone]) -> Iterator[ObjectKey]:
     yield change.key
 
@@ -457,6 +438,51 @@ def keys_for_withdrawal(change: Change[RecordWithdrawal]) -> Iterator[ObjectKey]
 
 def keys_for_zone_unit(change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
     yield from {unit.spec.zone.ref.key for unit in old_and_new(change)}
+
+
+def _changed_record_sets(
+    inputs: ZoneInputs, composition: Composition, cache: CompositionCache, now: str
+) -> Iterator[tuple[RecordSet, ProjectedStatus]]:
+    """Yield the RecordSets whose status is out of date. Remember the others, so that later reconciles skip them."""
+    current = composition.current
+    hidden = _find_hidden_claims(inputs, composition)
+    for claim in inputs.record_sets:
+        key = claim.key
+        acceptance = composition.record_results.get(key)
+        if acceptance is None:
+            continue
+        item = current.items.get(key)
+        result = None if key in composition.stale_results else current.results.get(key)
+        cache_key = (claim, acceptance, item, result, hidden.get(key))
+        if cache.is_up_to_date(key, cache_key):
+            continue
+        blocked = key in composition.blocked
+        projected = project_record_set(
+            claim, inputs.key, acceptance, item, result, now, blocked=blocked, hidden_by=hidden.get(key)
+        )
+        if projected.status != claim.status:
+            yield claim, projected
+            continue
+        cache.mark_up_to_date(key, cache_key)
+        if acceptance.accepted:
+            cache.mark_if_converged(claim, item)
+
+
+def _find_hidden_claims(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
+    """Map each RecordSet whose records are below a delegation to that delegation."""
+    if inputs.zone is None:
+        return {}
+    current = composition.current
+    items = [current.items[claim.key] for claim in inputs.record_sets if claim.key in current.items]
+    if not items:
+        return {}
+    return find_hidden([*items, *current.delegations.values()], inputs.zone.spec.domain_name)
+
+
+def _requeue_at_earliest(*waits_s: float) -> Requeue | None:
+    """Requeue after the shortest wait. Zero means that nothing is due."""
+    due_s = [wait_s for wait_s in waits_s if wait_s]
+    return Requeue(min(due_s)) if due_s else None
 
 
 def _acquires_names(inputs: ZoneInputs, composition: Composition) -> bool:

@@ -162,8 +162,10 @@ class AddressIndex:
                 yield from {record.key, first or record.key}
                 return
             alias = self._items.get((source, RecordType.CNAME)) if source is not None else None
-            target = relative_to(Fqdn(alias.cname.target), self._domain) if alias is not None and alias.cname else None
-            if alias is None or target is None:
+            if alias is None or alias.cname is None:
+                return
+            target = relative_to(Fqdn(alias.cname.target), self._domain)
+            if target is None:  # The chain leaves the zone.
                 return
             first, name = first or alias.key, target
 
@@ -475,6 +477,7 @@ def _should_report_zone(plan: ZoneDiff) -> bool:
 
 
 def _plan_zone(before: ZoneInputs, after: ZoneInputs, requested: _RequestedClaims, selected: bool) -> ZoneDiff:
+    """Compare two compositions of a zone. Problems that the change does not cause are shown only if it is `selected`."""
     old, new = compose(before), compose(after)
     changes = (*_claim_changes(before.zone, after.zone), *_version_changes(old, new))
     action = PlanAction.CHANGE if changes else PlanAction.NONE
@@ -488,30 +491,36 @@ def _plan_zone(before: ZoneInputs, after: ZoneInputs, requested: _RequestedClaim
         for item in record_sets
         if _should_report_record_set(item, old.record_results.get(item.key), requested.record_sets)
     )
-    domain_name = after.zone.spec.domain_name if after.zone else _domain_of(after)
-    states = [
-        ZoneWithdrawals.from_inputs(inputs, item.inventory, _composed_items(item).values())
-        for inputs, item in ((before, old), (after, new))
-    ]
-    withdrawals = plan_withdrawals(states[0], states[1], requested.withdrawals)
-    untouched = len(record_sets) - len(displayed) + len(after.withdrawals) - len(withdrawals)
-    result = new.zone_result if selected or new.zone_result != old.zone_result else None
-    change_set = new.change_set if new.blocked and (selected or new.change_set != old.change_set) else None
-    return ZoneDiff(
-        after.key,
-        domain_name,
-        action,
-        changes,
-        result,
-        displayed,
-        untouched,
-        guard_result=change_set.blocked_result if change_set is not None else None,
-        confirmation=confirmation_hash(change_set.changes) if change_set is not None else None,
+    withdrawals = plan_withdrawals(_zone_withdrawals(before, old), _zone_withdrawals(after, new), requested.withdrawals)
+    diff = ZoneDiff(
+        key=after.key,
+        domain_name=_domain_of(after),
+        action=action,
+        changes=changes,
+        result=new.zone_result if selected or new.zone_result != old.zone_result else None,
+        record_sets=displayed,
+        unchanged=len(record_sets) - len(displayed) + len(after.withdrawals) - len(withdrawals),
         withdrawals=withdrawals,
     )
+    if selected or new.change_set != old.change_set:
+        return _with_guard_result(diff, new)
+    return diff
+
+
+def _with_guard_result(diff: ZoneDiff, composition: Composition) -> ZoneDiff:
+    change_set = composition.change_set
+    if change_set is None or change_set.blocked_result is None:
+        return diff
+    return replace(diff, guard_result=change_set.blocked_result, confirmation=confirmation_hash(change_set.changes))
+
+
+def _zone_withdrawals(inputs: ZoneInputs, composition: Composition) -> ZoneWithdrawals:
+    return ZoneWithdrawals.from_inputs(inputs, composition.inventory, _composed_items(composition).values())
 
 
 def _domain_of(inputs: ZoneInputs) -> str:
+    if inputs.zone is not None:
+        return inputs.zone.spec.domain_name
     return inputs.units[0].spec.zone.domain_name if inputs.units else ""
 
 
@@ -587,7 +596,7 @@ def _without_defaults(item: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _claim_changes(old: Zone | None, new: Zone | None) -> Iterator[FieldChange]:
-    if old is new or new is None:
+    if new is None:
         return
     yield from diff_fields(old.spec.dump() if old else {}, new.spec.dump())
     yield from _metadata_changes(old.meta if old else None, new.meta)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import islice
@@ -73,6 +73,11 @@ class GuardedChangeSet:
 
     def is_confirmed_by(self, annotation: str | None) -> bool:
         return annotation is not None and annotation == confirmation_hash(self.changes)
+
+    def without(self, keys: Collection[ObjectKey]) -> GuardedChangeSet | None:
+        """Return the batch without the changes to these RecordSets, or None if it becomes empty."""
+        changes = frozenset(change for change in self.changes if change.key not in keys)
+        return GuardedChangeSet(changes, self.blocked_result) if changes else None
 
 
 def confirmation_hash(changes: Iterable[GuardedChange]) -> str:

@@ -51,7 +51,7 @@ class ZoneInputs:
     `record_sets` omits those that the CompositionCache lists as converged.
     `units` is sorted by part number, `waivers` is keyed by namespace and `withdrawal_versions` by version name.
     While `batch_window_open` is true, changes subject to the change guard are deferred. A deletion requested
-    after the timestamp `handover_cutoff` may wait for the other deletions that its replacement needs.
+    after the timestamp `replacement_cutoff` may wait for the other deletions that its replacement needs.
     """
 
     key: ObjectKey
@@ -65,7 +65,7 @@ class ZoneInputs:
     conversion_results: Mapping[ConversionKey, ConversionOutcome] = field(default_factory=dict)
     terminating_namespaces: frozenset[str] = frozenset()
     batch_window_open: bool = False
-    handover_cutoff: str | None = None
+    replacement_cutoff: str | None = None
     withdrawals: tuple[RecordWithdrawal, ...] = ()
     waivers: Mapping[str, tuple[RecordWithdrawalWaiver, ...]] = field(default_factory=dict)
     withdrawal_versions: Mapping[str, Resolution] = field(default_factory=dict)
@@ -74,6 +74,12 @@ class ZoneInputs:
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""
         return self.namespace_labels.get(namespace)
+
+    @property
+    def has_atomic_replacement(self) -> bool:
+        """Whether the provider swaps a terminating item for its replacement in one step."""
+        storage = self.versions.storage
+        return isinstance(storage, Contract) and bool(storage.version.zone_unit.atomic_replacement)
 
 
 @dataclass(frozen=True, slots=True)

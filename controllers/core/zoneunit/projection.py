@@ -62,45 +62,85 @@ def project_record_set(
     `hidden_by` is the delegation that hides the records, if any.
     """
     generation = claim.meta.generation
-    current = item is not None and result is not None and result.observed_generation == item.observed_generation
-    fresh = current and item is not None and _item_is_current(claim, item, acceptance)
-    results = result.conditions if result is not None and fresh else ()
-    if result is not None and current and item is not None and claim.meta.deleting and item.deletion_requested:
-        # Deletion increments the RecordSet's generation but not the item's. Report what is delaying the provider
-        # anyway.
-        results = tuple(condition for condition in result.conditions if condition.status is not ConditionStatus.TRUE)
-    accepted = _accepted_condition(acceptance, results, generation)
-    programmed = (
-        None
-        if item is None and not acceptance.accepted
-        else _project_condition(results, ConditionType.PROGRAMMED, generation, _pending_result(claim, acceptance, item))
-    )
-    if blocked and item is not None and not _is_from_previous_claim(item, claim):
-        reported = result.conditions if result is not None and current else ()
-        programmed = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
-        if previous := find_condition(reported, ConditionType.PROGRAMMED):
-            programmed = previous.model_copy(update={"observed_generation": item.observed_generation})
-    if hidden_by is not None and programmed is not None and programmed.status is ConditionStatus.TRUE:
-        warning = (
-            f"The records are published but hidden: RecordSet {hidden_by.key} delegates {hidden_by.name}, "
-            "so queries get a referral. Create the records in the child zone."
-        )
-        programmed = programmed.model_copy(update={"message": warning})
-    desired = [condition for condition in (accepted, programmed) if condition is not None]
-    before = (
-        claim.status.conditions
-        if programmed is not None
-        else _without_condition(claim.status.conditions, ConditionType.PROGRAMMED)
-    )
-    data = _public_data(result.provider) if result is not None and current else claim.status.provider
+    stored = _StoredRecords.match(item, result) if item is not None else None
+    reported = _current_record_conditions(claim, acceptance, stored) if stored is not None else ()
+    accepted = _accepted_condition(acceptance, reported, generation)
+    if stored is None and not acceptance.accepted:
+        programmed = None  # Nothing is published or about to be.
+    elif stored is not None and blocked and not _is_from_previous_claim(stored.item, claim):
+        programmed = _programmed_while_blocked(claim, stored)
+    else:
+        default = _pending_result(claim, acceptance, item)
+        programmed = _project_condition(reported, ConditionType.PROGRAMMED, generation, default)
+
+    before: Sequence[Condition] = claim.status.conditions
+    if programmed is None:
+        desired = [accepted]
+        before = _without_condition(before, ConditionType.PROGRAMMED)
+    else:
+        desired = [accepted, _with_hidden_warning(programmed, hidden_by)]
     status = RecordSetStatus(
         observed_generation=generation,
         zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
-        provider=data if item is not None else None,
+        provider=_record_set_data(claim, stored),
         conditions=with_health(merge_conditions(before, desired, now), generation, before),
     )
+    # A Programmed condition that is no longer true must not linger while a provisional status is delayed.
     removes_condition = len(before) < len(claim.status.conditions)
     return ProjectedStatus(status, provisional=_is_provisional(desired) and not removes_condition)
+
+
+@dataclass(frozen=True, slots=True)
+class _StoredRecords:
+    """A ZoneUnit item, and the provider's result if that describes the item's generation."""
+
+    item: UnitRecordSet
+    result: UnitRecordSetStatus | None
+
+    @classmethod
+    def match(cls, item: UnitRecordSet, result: UnitRecordSetStatus | None) -> _StoredRecords:
+        is_current = result is not None and result.observed_generation == item.observed_generation
+        return cls(item, result if is_current else None)
+
+    @property
+    def conditions(self) -> tuple[Condition, ...]:
+        return self.result.conditions if self.result is not None else ()
+
+
+def _current_record_conditions(
+    claim: RecordSet, acceptance: ConditionResult, stored: _StoredRecords
+) -> tuple[Condition, ...]:
+    """Return the provider's conditions that apply to the RecordSet as it is now."""
+    if claim.deleting and stored.item.deletion_requested:
+        # Deletion increments the RecordSet's generation but not the item's. Report what delays the provider anyway.
+        return tuple(condition for condition in stored.conditions if condition.status is not ConditionStatus.TRUE)
+    return stored.conditions if _item_is_current(claim, stored.item, acceptance) else ()
+
+
+def _programmed_while_blocked(claim: RecordSet, stored: _StoredRecords) -> Condition | None:
+    """Return the Programmed condition of the generation that stays published."""
+    reported = find_condition(stored.conditions, ConditionType.PROGRAMMED)
+    if reported is None:
+        return find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
+    return reported.model_copy(update={"observed_generation": stored.item.observed_generation})
+
+
+def _with_hidden_warning(programmed: Condition, hidden_by: UnitRecordSet | None) -> Condition:
+    if hidden_by is None or programmed.status is not ConditionStatus.TRUE:
+        return programmed
+    warning = (
+        f"The records are published but hidden: RecordSet {hidden_by.key} delegates {hidden_by.name}, "
+        "so queries get a referral. Create the records in the child zone."
+    )
+    return programmed.model_copy(update={"message": warning})
+
+
+def _record_set_data(claim: RecordSet, stored: _StoredRecords | None) -> ProviderData | None:
+    if stored is None:
+        return None
+    if stored.result is None:  # The previous data stays until the provider has applied the change.
+        return claim.status.provider
+    return _public_data(stored.result.provider)
 
 
 def project_zone(
@@ -123,36 +163,44 @@ def project_zone(
     """
     generation = zone.meta.generation
     unit = units[0] if units else None
-    results = _current_zone_conditions(zone, unit) if unit is not None else ()
+    reported = _current_zone_conditions(zone, unit) if unit is not None else ()
     desired: list[Condition] = []
     if acceptance is not None:
-        desired.append(_accepted_condition(acceptance, results, generation))
-    if zone.meta.deleting:
-        desired.append(_deletion_condition(zone, remaining, withdrawals, results, blocked_reason))
+        desired.append(_accepted_condition(acceptance, reported, generation))
+
+    is_accepted = acceptance is not None and acceptance.accepted
+    has_records = unit is not None or is_accepted
+    if zone.deleting:
+        desired.append(_deletion_condition(zone, remaining, withdrawals, reported, blocked_reason))
     elif guard_result is not None:
         desired.append(build_condition(ConditionType.PROGRAMMED, guard_result, generation))
-    elif unit is not None or (acceptance is not None and acceptance.accepted):
-        composed = unit.spec.zone.observed_generation if unit is not None else generation
-        default = (
-            AWAITING_PROVIDER
-            if acceptance is None or acceptance.accepted
-            else _stale_generation_result("Zone", composed, generation)
-        )
-        programmed = _project_condition(results, ConditionType.PROGRAMMED, generation, default)
-        if read_error:
-            stale = condition_unknown(Reason.RECONCILE_ERROR, read_error)
-            programmed = build_condition(ConditionType.PROGRAMMED, stale, generation)
-        desired.append(programmed)
-    zone_status = unit.status.zone if unit is not None and results else None
+    elif has_records:
+        desired.append(_zone_programmed(zone, unit, reported, is_accepted=is_accepted, read_error=read_error))
+
+    before = zone.status.conditions
+    conditions = with_health(merge_conditions(before, desired, now), generation, before)
+    # The name servers and provider data keep their last values while the provider's result is stale.
+    name_servers, provider = zone.status.name_servers, zone.status.provider
+    if reported and (result := units[0].status.zone) is not None:
+        name_servers, provider = result.name_servers, _public_data(result.provider)
     status = ZoneStatus(
-        observed_generation=generation,
-        conditions=with_health(
-            merge_conditions(zone.status.conditions, desired, now), generation, zone.status.conditions
-        ),
-        name_servers=zone_status.name_servers if zone_status is not None else zone.status.name_servers,
-        provider=_public_data(zone_status.provider) if zone_status is not None else zone.status.provider,
+        observed_generation=generation, conditions=conditions, name_servers=name_servers, provider=provider
     )
     return ProjectedStatus(status, provisional=_is_provisional(desired))
+
+
+def _zone_programmed(
+    zone: Zone, unit: ZoneUnit | None, reported: Iterable[Condition], *, is_accepted: bool, read_error: str
+) -> Condition:
+    """Return the provider's Programmed condition, or the reason why there is no current one."""
+    generation = zone.meta.generation
+    if read_error:
+        stale = condition_unknown(Reason.RECONCILE_ERROR, read_error)
+        return build_condition(ConditionType.PROGRAMMED, stale, generation)
+    default = AWAITING_PROVIDER
+    if unit is not None and not is_accepted:
+        default = _stale_generation_result("Zone", unit.spec.zone.observed_generation, generation)
+    return _project_condition(reported, ConditionType.PROGRAMMED, generation, default)
 
 
 def strip_provider_status(
@@ -230,9 +278,9 @@ def _pending_result(claim: RecordSet, acceptance: ConditionResult, item: UnitRec
 def _item_is_current(claim: RecordSet, item: UnitRecordSet, acceptance: ConditionResult) -> bool:
     """Return whether an item is known to come from the current RecordSet.
 
-    Accepted RecordSets are covered by fences. A rejected one may have been recreated with different payloads,
-    which cannot be compared across versions. It counts as current only if its status already has a provider
-    result.
+    The composition already hides the stale results of accepted RecordSets. A rejected one may have been recreated
+    with different payloads, which cannot be compared across versions. It counts as current only if its status
+    already has a provider result.
     """
     if not item_matches_claim(claim, item):
         return False

@@ -7,10 +7,9 @@ rather than a wrong write.
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import replace
-from functools import partial
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 import structlog
@@ -26,14 +25,16 @@ from controllers.api.group import (
     ZONES,
 )
 from controllers.api.patch import PatchOperation, diff, resource_version_precondition
+from controllers.api.replacement import Replacement
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.parts import WriteFailure, blocked_members, errors_by_claim, fallback_specs
+from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.zoneunit.write_failure import WriteFailure, blocked_members, errors_by_claim, fallback_specs
 from controllers.runtime.writes import delete_unchanged, run_concurrently
 from kube.client import Client
-from kube.errors import Conflict, Forbidden, Invalid, NotFound, TooLarge
+from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound, TooLarge
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from zonemodel.model import Model
 
@@ -69,6 +70,32 @@ class Expectations:
 
 _log = structlog.get_logger(__name__)
 _ObjectId = tuple[str, ObjectKey]
+
+
+@dataclass(slots=True)
+class _PartWrites:
+    """The state of one pass over a zone's changed parts.
+
+    Attributes:
+        replacements: The replacements that the pass starts. Each is written completely or not at all.
+        needs_mark: Whether a change spans several parts, so that providers must wait until all are written.
+        marked: The parts that have the write-in-progress annotation.
+        unwritten: The RecordSets whose changes have been rejected so far.
+    """
+
+    inputs: ZoneInputs
+    current: MergedZoneUnit
+    replacements: list[Replacement]
+    needs_mark: bool
+    marked: set[ObjectKey]
+    unwritten: set[ObjectKey] = field(default_factory=set)
+
+    def unit(self, part: int) -> ZoneUnit | None:
+        return next((unit for unit in self.inputs.units if unit.spec.part == part), None)
+
+    def without_blocked(self, spec: ZoneUnitSpec, failed: Collection[ObjectKey]) -> ZoneUnitSpec:
+        """Return `spec` without the replacements that need a `failed` item."""
+        return self.current.revert(spec, blocked_members(self.replacements, failed))
 
 
 class ZoneUnitWriter:
@@ -122,45 +149,26 @@ class ZoneUnitWriter:
 
     async def write_zone_units(self, inputs: ZoneInputs, composition: Composition) -> Mapping[int, WriteFailure]:
         """Create and update parts, then prune unneeded ones. Return the rejected writes by part number."""
-        existing = {unit.spec.part: unit for unit in inputs.units}
-        write_failures: dict[int, WriteFailure] = {}
-        marked: set[ObjectKey] = set()
-        changed = {part: spec for part, spec in (composition.parts or {}).items() if _differs(existing.get(part), spec)}
-        current = composition.current
-        handovers = current.find_handovers(changed.values())
-        part_of = {item.key: part for part, spec in changed.items() if handovers for item in spec.record_sets}
-        needs_mark = len(set(_find_dynamic_changes(inputs, composition).values())) > 1 or any(
-            part_of[key] != part_of[each.new[0]] for each in handovers for key in each.members
-        )
-        unwritten: set[ObjectKey] = set()
-        for part, desired in changed.items():
-            unit = existing.get(part)
-            spec = current.revert(desired, blocked_members(handovers, unwritten))
-            write = partial(self._write, inputs, unit, marked if needs_mark else None)
+        changed = _changed_specs(inputs, composition)
+        replacements = composition.current.find_started_replacements(changed)
+        needs_mark = _spans_parts(inputs, composition, changed, replacements)
+        # A mark that an interrupted pass left behind is removed at the end of this one.
+        marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}
+        writes = _PartWrites(inputs, composition.current, replacements, needs_mark, marked)
+        failures: dict[int, WriteFailure] = {}
+        for desired in changed:
+            spec = writes.without_blocked(desired, writes.unwritten)
             try:
-                await write(spec)
+                await self._write(writes, spec)
             except (TooLarge, Invalid) as error:
-                failure = WriteFailure(part, error, unit.spec if unit else None, errors_by_claim(error, spec))
-                old = unit.spec if unit else spec.model_copy(update={"record_sets": ()})
-                for reduced in fallback_specs(old, spec, failure.errors):
-                    omitted = set(replace(failure, stored=reduced).unwritten_claims(spec.record_sets))
-                    fallback = current.revert(reduced, blocked_members(handovers, omitted))
-                    with suppress(TooLarge, Invalid):
-                        if unit or fallback.record_sets or part == 0:  # Only part 0 is needed when it is empty.
-                            await write(fallback)
-                            failure = replace(failure, stored=fallback)
-                        break
-                write_failures[part] = failure
-                unwritten.update(failure.unwritten_claims(spec.record_sets))
+                failure = failures[spec.part] = await self._write_fallback(writes, spec, error)
+                writes.unwritten.update(failure.unwritten_claims(spec.record_sets))
         for unit in inputs.units:
             await self._prune_part(inputs.key, unit, composition)
-        marked.update(unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations)
-        for namespace, name in marked:
-            with suppress(NotFound):
-                patch = {"metadata": {"annotations": {WRITE_IN_PROGRESS: None}}}
-                await self._client.patch_merge(ZONE_UNITS, patch, name=name, namespace=namespace)
+        for key in writes.marked:
+            await self._remove_mark(key)
         await self._forward_reconcile_request(inputs)
-        return write_failures
+        return failures
 
     async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
         """Replace an object's status. Ignore a deleted object, and raise Conflict if it was recreated."""
@@ -226,16 +234,39 @@ class ZoneUnitWriter:
             raise _as_conflict(error) from error
         self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
-    async def _write(
-        self, inputs: ZoneInputs, unit: ZoneUnit | None, marked: set[ObjectKey] | None, spec: ZoneUnitSpec
-    ) -> None:
-        """Create or update a part. If `marked` is an empty set, also mark the write as in progress and add the part."""
+    async def _write(self, writes: _PartWrites, spec: ZoneUnitSpec) -> None:
+        """Create or update a part. The first update of a change that spans parts also sets the mark."""
+        unit = writes.unit(spec.part)
         if unit is None:
-            await self._create(inputs, spec.part, spec)
+            await self._create(writes.inputs, spec.part, spec)
         elif _differs(unit, spec):
-            await self._patch(inputs.key, unit, spec, mark=marked == set())
-            if marked is not None and not marked:
-                marked.add(unit.key)
+            mark = writes.needs_mark and not writes.marked
+            await self._patch(writes.inputs.key, unit, spec, mark=mark)
+            if mark:
+                writes.marked.add(unit.key)
+
+    async def _write_fallback(self, writes: _PartWrites, spec: ZoneUnitSpec, error: KubeError) -> WriteFailure:
+        """Write as much of a rejected spec as the API server accepts, and return what is stored."""
+        unit = writes.unit(spec.part)
+        failure = WriteFailure(spec.part, error, unit.spec if unit else None, errors_by_claim(error, spec))
+        old = failure.stored or spec.model_copy(update={"record_sets": ()})
+        for reduced in fallback_specs(old, spec, failure.errors):
+            omitted = set(replace(failure, stored=reduced).unwritten_claims(spec.record_sets))
+            fallback = writes.without_blocked(reduced, omitted)
+            is_needed = spec.part == 0 or bool(fallback.record_sets)
+            if unit is None and not is_needed:
+                break
+            try:
+                await self._write(writes, fallback)
+            except (TooLarge, Invalid):
+                continue
+            return replace(failure, stored=fallback)
+        return failure
+
+    async def _remove_mark(self, key: ObjectKey) -> None:
+        patch = {"metadata": {"annotations": {WRITE_IN_PROGRESS: None}}}
+        with suppress(NotFound):
+            await self._client.patch_merge(ZONE_UNITS, patch, name=key.name, namespace=key.namespace)
 
     async def _delete(self, zone: ObjectKey, unit: ZoneUnit) -> None:
         if await delete_unchanged(self._client, ZONE_UNITS, unit.meta):
@@ -303,17 +334,33 @@ async def _run_finalizer_patches(writes: Iterable[tuple[ObjectKey, Awaitable[Non
     return failed
 
 
+def _changed_specs(inputs: ZoneInputs, composition: Composition) -> list[ZoneUnitSpec]:
+    """Return the desired specs that must be written, in the order to write them."""
+    existing = {unit.spec.part: unit for unit in inputs.units}
+    return [spec for part, spec in (composition.parts or {}).items() if _differs(existing.get(part), spec)]
+
+
+def _spans_parts(
+    inputs: ZoneInputs, composition: Composition, changed: Iterable[ZoneUnitSpec], replacements: Iterable[Replacement]
+) -> bool:
+    """Return whether a dynamic update or a replacement, which must be published at once, needs several writes."""
+    if len(set(_find_dynamic_changes(inputs, composition).values())) > 1:
+        return True
+    part_of = {item.key: spec.part for spec in changed for item in spec.record_sets}
+    return any(len({part_of[key] for key in replacement.members}) > 1 for replacement in replacements)
+
+
 def _find_dynamic_changes(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, int]:
     """Return the part of each item that a dynamic update changes. Revoked grants do not count."""
     dynamic = {claim.key for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels}
-    stored = {unit.spec.part: unit.spec for unit in inputs.units}
-    return {
-        item.key: part
-        for part, spec in (composition.parts or {}).items()
-        if dynamic and spec is not stored.get(part)
-        for item in spec.record_sets
-        if item.key in dynamic and item.allowed is not False and item != composition.current.items.get(item.key)
-    }
+    if not dynamic:
+        return {}
+    changes = {}
+    for part, spec in (composition.parts or {}).items():
+        for item in spec.record_sets:
+            if item.key in dynamic and item.allowed and item != composition.current.items.get(item.key):
+                changes[item.key] = part
+    return changes
 
 
 def _differs(unit: ZoneUnit | None, spec: ZoneUnitSpec) -> bool:

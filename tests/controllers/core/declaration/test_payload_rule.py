@@ -22,7 +22,8 @@ from controllers.core.providercontract.conversion import (
 )
 from controllers.core.webhook.zone_unit import validate_zone_unit
 from controllers.core.zoneunit.cache import CompositionCache
-from controllers.core.zoneunit.compose import Composition, compose, conversion_requests
+from controllers.core.zoneunit.compose import Composition, compose
+from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.inputs import ZoneInputs
 from kube.objects import ObjectKey
 from tests.controllers.core.build import (

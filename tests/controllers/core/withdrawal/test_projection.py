@@ -103,7 +103,7 @@ def _changed_item(**change: Any) -> Callable[[ZoneUnitSpec], dict[str, Any]]:
     return lambda spec: {"item": spec.withdrawals[0].model_copy(update=change)}
 
 
-FENCES: dict[str, Callable[[ZoneUnitSpec], dict[str, Any]]] = {
+MISMATCHES: dict[str, Callable[[ZoneUnitSpec], dict[str, Any]]] = {
     "no result": lambda spec: {"unit": build.unit(spec)},
     "no ZoneUnit": lambda spec: {"unit": None},
     "claim UID": lambda spec: {"unit": observed(spec, claimUID="uid-of-the-former-one")},
@@ -134,12 +134,12 @@ def _waiver_dump() -> dict[str, Any]:
     return binding.dump()
 
 
-@pytest.mark.parametrize("fence", FENCES)
-def test_stale_or_mismatched_result_is_ignored(fence: str) -> None:
+@pytest.mark.parametrize("mismatch", MISMATCHES)
+def test_stale_or_mismatched_result_is_ignored(mismatch: str) -> None:
     claim = withdrawal()
     spec = composed(claim)
     status = project_withdrawal(
-        projection_inputs(claim, spec, **{"unit": observed(spec), **FENCES[fence](spec)}), ACCEPTED, build.NOW
+        projection_inputs(claim, spec, **{"unit": observed(spec), **MISMATCHES[mismatch](spec)}), ACCEPTED, build.NOW
     )
     assert conditions_by_type(status) == BLOCKED
     assert status.provider is None

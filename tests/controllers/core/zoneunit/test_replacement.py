@@ -9,8 +9,9 @@ import pytest
 
 from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
-from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, compose
+from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import assign_parts, build_item
+from controllers.core.zoneunit.write_failure import apply_finalizer_failures
 from tests.controllers.core.build import NOW, deleting, inputs, provider, record_set, units
 
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
@@ -29,14 +30,14 @@ def deletions(composition: Composition) -> dict[str, bool]:
 
 
 @pytest.mark.parametrize("new", [record_set("new"), record_set("new", **CNAME)])
-def test_deletion_and_successor_are_written_together_or_not_at_all(new: RecordSet) -> None:
+def test_deletion_and_replacement_are_written_together_or_not_at_all(new: RecordSet) -> None:
     composed = step(step(None, OLD), TERMINATING, new, record_set("third"))
     assert deletions(composed) == {"old": True, "new": False}
     assert deletions(apply_finalizer_failures(composed, {new.key: ""})) == {"old": False}
     assert deletions(step(composed, OLD, new)) == deletions(composed), "a recreated RecordSet must not revive its item"
 
 
-def test_successor_joins_the_part_of_its_predecessor() -> None:
+def test_replacement_joins_the_part_of_the_replaced_item() -> None:
     old, new = build_item(OLD).model_copy(update={"deletion_requested": True}), build_item(record_set("new"))
     assert assign_parts([old, new], {old.key: 3}) == {0: [], 3: [new, old]}
 
@@ -58,7 +59,7 @@ def test_generated_addresses_stay_until_their_cname_is_admitted(endpoint: str) -
 def test_deletion_waits_briefly_for_the_others_that_a_cname_needs(cutoff: str, held: bool) -> None:
     ipv6 = record_set("ipv6", **AAAA)
     given = inputs(TERMINATING, ipv6, record_set("new", **CNAME), provider=ATOMIC, units=units(step(None, OLD, ipv6)))
-    composed = compose(replace(given, handover_cutoff=cutoff))
+    composed = compose(replace(given, replacement_cutoff=cutoff))
     assert deletions(composed) == {"old": not held, "ipv6": False}
     assert bool(composed.held) is held
 

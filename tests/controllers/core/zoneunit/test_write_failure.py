@@ -6,8 +6,8 @@ from typing import Any
 
 from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
-from controllers.core.zoneunit.compose import apply_write_failures, compose
-from controllers.core.zoneunit.parts import WriteFailure, errors_by_claim, fallback_specs
+from controllers.core.zoneunit.compose import compose
+from controllers.core.zoneunit.write_failure import WriteFailure, apply_write_failures, errors_by_claim, fallback_specs
 from kube.errors import Invalid, StatusCause, TooLarge
 from tests.controllers.core.build import inputs, record_set, units
 

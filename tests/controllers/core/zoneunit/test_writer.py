@@ -12,8 +12,9 @@ from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
-from controllers.core.zoneunit.compose import Composition, apply_finalizer_failures, apply_write_failures, compose
+from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import MergedZoneUnit
+from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
 from kube.client import Client, PropagationPolicy
 from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge

@@ -1,4 +1,4 @@
-"""Tests that a recreated RecordSet with the same generation does not inherit its predecessor's result."""
+"""Tests that a recreated RecordSet with the same generation does not inherit the previous one's result."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ BEFORE, AFTER = spec_of(ORIGINAL), spec_of(RECREATED)
 def test_result_is_hidden_until_the_provider_observes_the_recreated_item() -> None:
     cache = CompositionCache()
     compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache)
-    for stored, fenced in (
+    for stored, is_hidden in (
         (at(BEFORE, 1, 1), True),  # before the write
         (at(AFTER, 2, 1), True),  # written but not observed
         (at(AFTER, 3, 1), True),  # after an unrelated write
@@ -44,32 +44,32 @@ def test_result_is_hidden_until_the_provider_observes_the_recreated_item() -> No
         (at(AFTER, 3, 3), False),
     ):
         composed = compose(inputs(RECREATED, units=[stored]), cache)
-        assert (RECREATED.key in composed.fenced) is fenced, stored.meta
+        assert (RECREATED.key in composed.stale_results) is is_hidden, stored.meta
 
 
-def test_normal_update_needs_no_fence() -> None:
+def test_normal_update_hides_no_result() -> None:
     edited = record_set("www", metadata={"generation": 2}, ttl=77)
     cache = CompositionCache()
     compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache)
-    assert compose(inputs(edited, units=[at(BEFORE, 1, 1)]), cache).fenced == frozenset()
+    assert compose(inputs(edited, units=[at(BEFORE, 1, 1)]), cache).stale_results == frozenset()
 
 
-def test_fence_is_dropped_when_the_item_was_not_written() -> None:
+def test_result_is_shown_again_when_the_item_was_not_written() -> None:
     cache = CompositionCache()
     compose(inputs(RECREATED, units=[at(BEFORE, 1, 1)]), cache)
-    assert compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache).fenced == frozenset()
+    assert compose(inputs(ORIGINAL, units=[at(BEFORE, 1, 1)]), cache).stale_results == frozenset()
 
 
-def test_restart_fences_record_sets_without_a_result() -> None:
+def test_restart_hides_results_that_were_never_reported() -> None:
     cache = CompositionCache()
-    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 2, 1)]), cache).fenced
-    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 3, 1)]), cache).fenced
-    assert compose(inputs(RECREATED, units=[at(AFTER, 3, 2)]), cache).fenced == frozenset()
-    assert compose(inputs(RECREATED, units=[at(AFTER, 4, 3)]), cache).fenced == frozenset(), (
-        "fences are rebuilt only once"
+    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 2, 1)]), cache).stale_results
+    assert RECREATED.key in compose(inputs(RECREATED, units=[at(AFTER, 3, 1)]), cache).stale_results
+    assert compose(inputs(RECREATED, units=[at(AFTER, 3, 2)]), cache).stale_results == frozenset()
+    assert compose(inputs(RECREATED, units=[at(AFTER, 4, 3)]), cache).stale_results == frozenset(), (
+        "markers are rebuilt only once"
     )
 
 
-def test_restart_does_not_fence_current_results() -> None:
-    assert compose(inputs(PROGRAMMED, units=[at(AFTER, 2, 1)]), CompositionCache()).fenced == frozenset()
-    assert compose(inputs(RECREATED, units=[at(AFTER, 2, 2)]), CompositionCache()).fenced == frozenset()
+def test_restart_does_not_hide_current_results() -> None:
+    assert compose(inputs(PROGRAMMED, units=[at(AFTER, 2, 1)]), CompositionCache()).stale_results == frozenset()
+    assert compose(inputs(RECREATED, units=[at(AFTER, 2, 2)]), CompositionCache()).stale_results == frozenset()

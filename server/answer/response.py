@@ -94,7 +94,7 @@ def max_response_bytes(payload_bytes: int | None, max_bytes: int, *, over_tcp: b
     return min(max(payload_bytes, MAX_NON_EDNS_BYTES), max_bytes)
 
 
-def compose(packet: bytes, end: int, answer: Answer, variant: int, opt: bytes, limit_bytes: int) -> bytes:
+def build_response(packet: bytes, end: int, answer: Answer, variant: int, opt: bytes, limit_bytes: int) -> bytes:
     """Build the response to `packet`, copying its ID and its question, which ends at offset `end`.
 
     `opt` is empty without EDNS.

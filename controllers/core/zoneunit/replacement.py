@@ -1,0 +1,116 @@
+"""Rules that keep a replaced record published until its replacement can be admitted.
+
+They apply only if the Provider sets `zoneUnit.atomicReplacement`. Once both items are in the ZoneUnit, the provider
+swaps them; see `controllers.api.replacement`.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from itertools import chain
+from typing import Final, NamedTuple
+
+from controllers.api.condition import ConditionResult, Reason, condition_unknown
+from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.record_set import RecordSet
+from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.zoneunit.draft import Draft
+from kube.objects import ObjectKey
+from zonemodel.records import RecordType
+
+_OTHER_ADDRESS_TYPE: Final = {RecordType.A: RecordType.AAAA, RecordType.AAAA: RecordType.A}
+
+
+def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey]:
+    """Undo the deletions whose replacement is among the `additions` but was not admitted. Return their keys.
+
+    The usual case is a CNAME that replaces A and AAAA. They are deleted one at a time, and the CNAME conflicts with
+    the second, so the first must stay until then.
+    """
+    waiting = [claim for claim in additions if _may_be_admitted_later(draft, claim)]
+    candidates = _match_deletions(draft, waiting)
+    if not candidates:
+        return set()
+    # If another replacement was admitted, it keeps the name resolving and cannot coexist with the old records.
+    replaced = {key for each in find_replacements(draft.items.values()) for key in each.old}
+    live = {(item.name, item.type) for item in draft.items.values() if not item.deletion_requested}
+    held = set()
+    for key in candidates.keys() - replaced:
+        claim = draft.claims[key]
+        is_dual_stack = (claim.spec.name, _OTHER_ADDRESS_TYPE.get(claim.spec.type)) in live
+        # A controller always deletes the second RecordSet. A user might not, so that wait has a time limit.
+        if is_generated(claim) or (is_dual_stack and _was_deleted_recently(claim, draft.inputs.replacement_cutoff)):
+            draft.keep_stored(key, awaiting_replacement(candidates[key]))
+            held.add(key)
+    return held
+
+
+def hold_in_rejected_zone(draft: Draft) -> None:
+    """Undo the deletions that have a replacement, because nothing can be admitted until the Zone recovers."""
+    waiting = [claim for key, claim in draft.claims.items() if key not in draft.items and not claim.deleting]
+    for key, replacement in _match_deletions(draft, waiting).items():
+        draft.keep_stored(key, awaiting_replacement(replacement))
+
+
+def may_be_replaced(draft: Draft, item: UnitRecordSet) -> bool:
+    """Return whether another RecordSet may have taken the name of a terminating item.
+
+    A re-created RecordSet must not revive such an item, because the name would then have two owners.
+    """
+    if not item.deletion_requested or not draft.inputs.has_atomic_replacement:
+        return False
+    stored = (key for key, other in draft.stored.items.items() if other.name == item.name)
+    declared = (key for key, claim in draft.claims.items() if claim.spec.name == item.name)
+    return any(key != item.key for key in chain(stored, declared))
+
+
+def awaiting_replacement(replacement: ObjectKey) -> ConditionResult:
+    """Return the Accepted result of a RecordSet whose records stay until `replacement` can be written."""
+    return condition_unknown(Reason.RECONCILING, replacement_blocked(replacement).message)
+
+
+def is_generated(claim: RecordSet) -> bool:
+    """Return whether the endpoint controller manages a RecordSet."""
+    return OWNER_NAME_LABEL in claim.meta.labels
+
+
+def _may_be_admitted_later(draft: Draft, claim: RecordSet) -> bool:
+    """Return whether a new RecordSet was rejected for a reason that can pass without anyone editing it."""
+    if claim.key in draft.items:
+        return False
+    return is_generated(claim) or draft.results[claim.key].reason is Reason.RECORD_SET_CONFLICT
+
+
+def _match_deletions(draft: Draft, waiting: Iterable[RecordSet]) -> dict[ObjectKey, ObjectKey]:
+    """Map each new deletion to a `waiting` RecordSet from the same source that would replace it."""
+    if not draft.inputs.has_atomic_replacement:
+        return {}
+    by_source: dict[_Source, list[RecordSet]] = defaultdict(list)
+    for claim in waiting:
+        by_source[_source_of(claim)].append(claim)
+    matches = {}
+    for item in draft.new_deletions():
+        if not item.allowed:  # Without a grant, a namespace has no right to keep the name.
+            continue
+        for claim in by_source[_source_of(draft.claims[item.key])]:
+            if can_replace(claim.spec.type, item.type):
+                matches[item.key] = claim.key
+    return matches
+
+
+class _Source(NamedTuple):
+    """The party that declares a name. Only the same party can delay a deletion with a RecordSet that is not admitted."""
+
+    namespace: str
+    name: str
+    endpoint_namespace: str
+
+
+def _source_of(claim: RecordSet) -> _Source:
+    return _Source(claim.meta.namespace, claim.spec.name, claim.meta.labels.get(OWNER_NAMESPACE_LABEL, ""))
+
+
+def _was_deleted_recently(claim: RecordSet, cutoff: str | None) -> bool:
+    return cutoff is not None and (claim.meta.deletion_timestamp or "") > cutoff

@@ -1,0 +1,159 @@
+"""Handling of rejected writes, so that one RecordSet's failure does not block the others."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from controllers.api.condition import Reason, condition_unknown
+from controllers.api.replacement import Replacement
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
+from controllers.core.zoneunit.compose import Composition
+from controllers.core.zoneunit.parts import estimate_size_bytes
+from controllers.core.zoneunit.replacement import awaiting_replacement
+from kube.errors import KubeError, TooLarge
+from kube.objects import ObjectKey
+
+_ITEM_INDEX: Final = re.compile(r"spec\.recordSets\[(\d+)\]")
+
+
+@dataclass(frozen=True, slots=True)
+class WriteFailure:
+    """A rejected write of one part. `stored` is the spec that it has instead, or None if it was not created.
+
+    `errors` is split by RecordSet, so that one namespace does not see another's errors.
+    """
+
+    part: int
+    error: KubeError
+    stored: ZoneUnitSpec | None
+    errors: Mapping[ObjectKey, str] = field(default_factory=dict)
+
+    @property
+    def message(self) -> str:
+        """The complete error, for the Zone's status."""
+        problem = "is too large" if isinstance(self.error, TooLarge) else "was rejected"
+        return f"ZoneUnit part {self.part} {problem}: {self.error.message}"
+
+    def message_for(self, claim: ObjectKey) -> str:
+        """Return the error to report on one RecordSet."""
+        if not self.error.causes:
+            return self.message
+        message = self.errors.get(claim, "another change in the same write is invalid.")
+        return f"ZoneUnit part {self.part} was rejected: {message}"
+
+    def has_stored_zone(self, desired: ZoneUnitSpec) -> bool:
+        """Return whether the part has the desired `spec.zone`, although some items were rejected."""
+        return self.stored is not None and self.stored.zone == desired.zone
+
+    def unwritten_claims(self, items: Iterable[UnitRecordSet]) -> Iterator[ObjectKey]:
+        """Yield the keys of the desired items that were not stored."""
+        stored = {item.key: item for item in self.stored.record_sets} if self.stored is not None else {}
+        yield from (item.key for item in items if stored.get(item.key) != item)
+
+
+def apply_finalizer_failures(composition: Composition, finalizer_failures: Mapping[ObjectKey, str]) -> Composition:
+    """Revert the changes of RecordSets whose finalizer could not be added, and report any API error on them."""
+    if not finalizer_failures:
+        return composition
+    results = dict(composition.record_results)
+    for key, message in finalizer_failures.items():
+        if message:  # A conflict has no message, and is retried without being reported.
+            results[key] = condition_unknown(Reason.RECONCILE_ERROR, f"Failed to add the finalizer: {message}")
+    if composition.parts is None:
+        return replace(composition, record_results=results)
+    current = composition.current
+    replacements = current.find_started_replacements(composition.parts.values())
+    reverted = {*finalizer_failures, *blocked_members(replacements, finalizer_failures)}
+    needed = {0, *current.part_of.values()}
+    parts = {}
+    for part, desired in composition.parts.items():
+        spec = current.revert(desired, reverted)
+        if spec.record_sets or part in needed:
+            parts[part] = spec
+    return replace(composition, record_results=results, parts=parts)
+
+
+def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
+    """Report ReconcileError on the claims whose changes could not be written to the ZoneUnit."""
+    results, zone_result = dict(composition.record_results), composition.zone_result
+    parts = composition.parts or {}
+    replacements = composition.current.find_started_replacements(parts.values())
+    for part, failure in write_failures.items():
+        unwritten = results.keys() & failure.unwritten_claims(parts[part].record_sets)
+        for key in unwritten:
+            results[key] = condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key))
+        # A replaced RecordSet is not at fault. It names its replacement, preferably one that the API server named.
+        blockers = blocked_members(replacements, unwritten) | blocked_members(replacements, failure.errors)
+        for key in blockers.keys() & results.keys():
+            if key in composition.current.items:
+                results[key] = awaiting_replacement(blockers[key])
+    if 0 in write_failures and not write_failures[0].has_stored_zone(parts[0]):
+        zone_result = condition_unknown(Reason.RECONCILE_ERROR, write_failures[0].message)
+    return replace(composition, record_results=results, zone_result=zone_result)
+
+
+def blocked_members(replacements: Iterable[Replacement], failed: Collection[ObjectKey]) -> dict[ObjectKey, ObjectKey]:
+    """Map all members of each replacement that cannot proceed to its new item that `failed`."""
+    blockers = {}
+    for replacement in replacements:
+        for key in replacement.new:
+            if key in failed:
+                blockers.update(dict.fromkeys(replacement.members, key))
+    return blockers
+
+
+def errors_by_claim(error: KubeError, spec: ZoneUnitSpec) -> dict[ObjectKey, str]:
+    """Map the causes of an API error to RecordSets, using the list index in each field path."""
+    errors: dict[ObjectKey, str] = {}
+    for cause in error.causes:
+        match = _ITEM_INDEX.match(cause.field)
+        if match and (position := int(match[1])) < len(spec.record_sets):
+            key = spec.record_sets[position].key
+            field_of_item = cause.field[match.end() :].lstrip(".")
+            message = f"{field_of_item}: {cause.message}" if field_of_item else cause.message
+            errors[key] = f"{errors[key]}; {message}" if key in errors else message
+    return errors
+
+
+def fallback_specs(
+    old: ZoneUnitSpec, new: ZoneUnitSpec, invalid: Collection[ObjectKey] = frozenset()
+) -> Iterator[ZoneUnitSpec]:
+    """Yield reduced versions of a rejected spec, so that one RecordSet cannot block the others.
+
+    The first omits the changes to `invalid` items, the second the change that grows most, and the last all
+    content changes. Deletions and `allowed` flags are always kept.
+    """
+    before = {item.key: item for item in old.record_sets}
+    changed = [item for item in new.record_sets if _with_control_fields(before.get(item.key), item) != item]
+    if len(changed) > 1:
+        rejected = {item.key for item in changed if item.key in invalid}
+        if 0 < len(rejected) < len(changed):
+            yield new.model_copy(update={"record_sets": _revert_items(new, rejected, before)})
+        largest = max(changed, key=lambda item: _growth_bytes(before.get(item.key), item)).key
+        if rejected != {largest}:
+            yield new.model_copy(update={"record_sets": _revert_items(new, {largest}, before)})
+    yield old.model_copy(update={"record_sets": _revert_items(new, {item.key for item in changed}, before)})
+
+
+def _revert_items(
+    new: ZoneUnitSpec, reverted: set[ObjectKey], before: dict[ObjectKey, UnitRecordSet]
+) -> tuple[UnitRecordSet, ...]:
+    """Return the items of `new`, with each `reverted` item restored to its old content or dropped if it is new."""
+    items = (
+        _with_control_fields(before.get(item.key), item) if item.key in reverted else item for item in new.record_sets
+    )
+    return tuple(item for item in items if item is not None)
+
+
+def _with_control_fields(old: UnitRecordSet | None, new: UnitRecordSet) -> UnitRecordSet | None:
+    """Return the old item with the new item's `allowed` and `deletion_requested` flags."""
+    if old is None:
+        return None
+    return old.model_copy(update={"allowed": new.allowed, "deletion_requested": new.deletion_requested})
+
+
+def _growth_bytes(old: UnitRecordSet | None, new: UnitRecordSet) -> int:
+    return estimate_size_bytes(new) - (estimate_size_bytes(old) if old is not None else 0)
