@@ -238,7 +238,7 @@ class CoreReconciler:
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
         """Evaluate uncached RecordSets in time slices, and return whether other tasks ran in between."""
         zone = inputs.zone
-        if zone is None or zone.deleting or not validate_references(zone, inputs).accepted:
+        if zone is None or not validate_references(zone, inputs).accepted:
             return False
         cache.precheck_zone(zone, inputs)
         started = yielded_at = time.perf_counter()
@@ -251,7 +251,7 @@ class CoreReconciler:
 
     def _prune_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> None:
         cache.retain(set(cache.pending))
-        if inputs.zone is None and not cache.namespaces and not inputs.units:
+        if inputs.zone is None and not cache.namespaces:
             self._caches.pop(inputs.key, None)
             self.conversions.forget(inputs.key)
 

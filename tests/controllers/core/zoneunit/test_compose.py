@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.record_set import RecordSet
+from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.controller import keys_for_record_set
@@ -217,6 +218,39 @@ def test_record_set_recreated_with_a_new_name_waits_for_old_record_deletion() ->
     assert requested.parts is not None
     done = compose(inputs(other, units=[unit(requested.parts[0], gone=[other.key])]))
     assert items(done)[other.key].name == "web"
+
+
+def test_record_set_recreated_with_a_new_type_waits_for_old_record_deletion() -> None:
+    text = record_set("www", type="TXT", txt={"values": ["x"]})
+    item = items(compose(inputs(text, units=units(compose(inputs(record_set("www")))))))[text.key]
+    assert (item.type, item.deletion_requested) == ("A", True)
+
+
+@pytest.mark.parametrize(("metadata", "is_paused"), [({}, True), (deleting(), False)])
+def test_unfinished_dynamic_update_delays_deletions_unless_the_zone_is_terminating(
+    metadata: dict[str, Any], is_paused: bool
+) -> None:
+    stored = units(compose(inputs(record_set("www"))))
+    dynamic = record_set("www", metadata=deleting(labels={DYNAMIC_LABEL: "true"}, annotations={UNDO_ANNOTATION: "[]"}))
+    composed = compose(inputs(dynamic, zone=zone(metadata), units=stored))
+    assert items(composed)[dynamic.key].deletion_requested is not is_paused
+    assert composed.needs_finalizer == {dynamic.key}
+
+
+def test_unfinished_dynamic_update_pauses_only_granted_record_sets_of_its_namespace() -> None:
+    labels = {DYNAMIC_LABEL: "true"}
+    undo = {"labels": labels, "annotations": {UNDO_ANNOTATION: "[]"}}
+    ours, theirs = record_set("ours", metadata={"labels": labels}), record_set("x", namespace="other", metadata=undo)
+    composed = compose(inputs(ours, theirs))
+    assert items(composed).keys() == {ours.key}
+    assert acceptance(composed, theirs) == (FALSE, Reason.NOT_ALLOWED_BY_ZONE)
+
+
+def test_record_set_of_an_empty_terminating_zone_reports_it_while_other_finalizers_keep_it() -> None:
+    www = record_set("www")
+    assert compose(inputs(www, zone=zone(deleting()))).record_results == {}
+    kept = compose(inputs(www, zone=zone(deleting(finalizers=["example.com/keep"]))))
+    assert acceptance(kept, www) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
 
 
 def test_revoked_grant_freezes_existing_records() -> None:

@@ -175,6 +175,26 @@ async def test_overlapping_zones_are_not_admitted_from_a_stale_cache(harness: Ha
     assert len((await harness.client.list(ZONE_UNITS)).items) == 1
 
 
+async def test_zone_that_acquires_no_names_does_not_wait_for_an_overlapping_zone(harness: Harness) -> None:
+    other = ObjectKey("default", "other")
+    await harness.create_accepted_class("class")
+    for key, zone_class in ((ZONE, "class"), (other, "missing")):
+        spec = {"domainName": "a.test", "zoneClassRef": {"name": zone_class}, "provider": PROVIDER}
+        await harness.create(ZONES, key, spec)
+    harness.stop_informers()
+    await harness.reconcile_at(0)
+    assert await harness.reconcile_at(0, other) == PROVISIONAL_STATUS_DELAY_S
+
+
+async def test_record_sets_report_a_missing_provider(harness: Harness) -> None:
+    await harness.create_accepted_class("class")
+    missing = {**PROVIDER, "name": "missing.test"}
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": missing})
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    await harness.reconcile_at(0)
+    assert "RecordSet ZoneNotAccepted" in harness.recorder.reported
+
+
 async def test_provisional_status_is_delayed_per_object(harness: Harness) -> None:
     await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "none"}, "provider": PROVIDER})
     assert await harness.reconcile_at(0) == PROVISIONAL_STATUS_DELAY_S

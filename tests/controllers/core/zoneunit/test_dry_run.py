@@ -368,3 +368,18 @@ def _differs(old: UnitRecordSet | None, new: UnitRecordSet | None) -> bool:
 
 def test_diff_treats_a_list_as_one_value() -> None:
     assert list(diff_fields({"a": [1, 2]}, {"a": [2]})) == [FieldChange("a", [1, 2], [2])]
+
+
+def test_zone_that_is_already_being_deleted_is_not_planned_for_deletion_again() -> None:
+    here = world(zones=[zone(deleting())], zone_units=units(compose(inputs())))
+    assert only(make_plan(here, here, named_zones=[ZONE])).action is PlanAction.NONE
+
+
+def test_change_that_is_already_blocked_is_shown_only_for_a_selected_zone() -> None:
+    guarded = {"zone_classes": [zone_class(changeGuard={"minRecords": 0})]}
+    stored = units(compose(inputs(record_set("www"))))
+    blocked = record_set("www", metadata=deleting())
+    here = world(blocked, zone_units=stored, **guarded)
+    added = world(blocked, record_set("new", "new"), zone_units=stored, **guarded)
+    assert only(make_plan(here, added)).guard_result is None
+    assert only(make_plan(here, added, named_zones=[ZONE])).guard_result is not None

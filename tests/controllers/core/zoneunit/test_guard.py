@@ -39,6 +39,7 @@ from tests.controllers.core.build import (
     inputs,
     record_set,
     two_versions,
+    unit,
     units,
     zone,
     zone_class,
@@ -186,11 +187,23 @@ def test_unprogrammed_record_sets_are_not_counted() -> None:
     assert composed.blocked == frozenset()
 
 
+def test_unprogrammed_record_sets_do_not_count_against_programmed_ones() -> None:
+    existing = claims(20)
+    (stored,) = programmed_units(existing)
+    half = replace(stored, status=stored.status.model_copy(update={"record_sets": stored.status.record_sets[:10]}))
+    composed = compose(inputs(*existing[:10], *map(deleted, existing[10:]), units=[half], zone_class=GUARDED))
+    assert composed.change_set is None
+
+
 def test_deletions_in_progress_are_not_counted_again() -> None:
     existing = claims(20)
     half = [*map(deleted, existing[:10]), *existing[10:]]
     going = programmed_units(half, units=programmed_units(existing))
     assert compose(inputs(*half, units=going, zone_class=GUARDED)).change_set is None
+    completed = unit(going[0].spec, gone=[each.key for each in existing[:10]])
+    assert compose(inputs(*half, units=[completed], zone_class=GUARDED)).change_set is None
+    revived = [*map(edited, existing[:10]), *existing[10:]]
+    assert compose(inputs(*revived, units=going, zone_class=GUARDED)).change_set is None
     composed = compose(inputs(*map(deleted, existing), units=going, zone_class=GUARDED))
     assert composed.blocked == {each.key for each in existing[10:]}
     guard_condition = blocked_result_of(composed)
@@ -257,6 +270,7 @@ def test_record_sets_in_a_terminating_namespace_are_exempt() -> None:
     given = inputs(*ours, *map(deleted, theirs), zone=grant, labels=team, units=stored, zone_class=GUARDED)
     assert compose(given).blocked == {each.key for each in theirs}
     assert compose(replace(given, terminating_namespaces=frozenset({"other"}))).blocked == frozenset()
+    assert compose(replace(given, terminating_namespaces=frozenset({ZONE.namespace}))).blocked == frozenset()
 
 
 @pytest.mark.parametrize("change", [deleted, edited])

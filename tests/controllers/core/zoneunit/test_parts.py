@@ -5,8 +5,10 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.parts import (
+    EMPTY_ZONE_UNIT,
     MAX_PART_BYTES,
     MAX_PART_ITEMS,
     assign_parts,
@@ -14,7 +16,7 @@ from controllers.core.zoneunit.parts import (
     estimate_size_bytes,
 )
 from kube.objects import ObjectKey
-from tests.controllers.core.build import record_set
+from tests.controllers.core.build import inputs, record_set, unit
 
 
 def large(number: int, kilobytes: int) -> UnitRecordSet:
@@ -78,3 +80,36 @@ def test_many_small_records_are_split_across_parts() -> None:
 def test_part_above_the_item_limit_keeps_its_items_and_takes_no_more() -> None:
     *items, new = [build_item(record_set(f"r{number:03}", f"w{number}")) for number in range(500)]
     assert assign_parts([*items, new], {item.key: 0 for item in items}) == {0: items, 1: [new]}
+
+
+def test_name_is_split_when_its_part_is_too_large() -> None:
+    items = [large(1, 500), large(2, 500)]
+    other_type = large(3, 100).model_copy(update={"name": items[0].name})
+    assert position(assign_parts([*items, other_type], {item.key: 0 for item in items}))[other_type.key] == 1
+
+
+def part(number: int, *items: UnitRecordSet) -> ZoneUnit:
+    specs = compose(inputs()).parts
+    assert specs is not None
+    return unit(specs[0].model_copy(update={"part": number, "record_sets": items}))
+
+
+def test_merged_view_reports_only_the_keys_of_changed_parts() -> None:
+    first, second, third = (large(number, 1) for number in range(3))
+    kept = part(0, first)
+    merged, _ = EMPTY_ZONE_UNIT.updated([kept])
+    merged, changed = merged.updated([kept, part(1, second)])
+    assert changed == {second.key}
+    assert merged.updated(merged.units) == (merged, set())
+    merged, changed = merged.updated([kept, part(1, third)])
+    assert changed == {second.key, third.key}
+    assert merged.updated([kept])[0].part_of == {first.key: 0}
+
+
+def test_highest_part_wins_while_an_item_is_in_two_parts() -> None:
+    old, new = large(1, 1), large(1, 2)
+    low, high = part(0, old), part(1, new)
+    merged, _ = EMPTY_ZONE_UNIT.updated([high])
+    both, _ = merged.updated([low, high])
+    assert (both.items, both.part_of) == ({new.key: new}, {new.key: 1})
+    assert both.updated([high])[0].items == {new.key: new}

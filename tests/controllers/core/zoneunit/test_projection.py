@@ -9,6 +9,7 @@ import pytest
 
 from controllers.api.condition import (
     ACCEPTED,
+    RECORD_SET_REASONS,
     Condition,
     ConditionResult,
     ConditionStatus,
@@ -23,9 +24,9 @@ from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from controllers.core.zoneunit.parts import build_item
-from controllers.core.zoneunit.projection import project_record_set, project_zone
+from controllers.core.zoneunit.projection import project_record_set, project_zone, strip_provider_status
 from kube.objects import ObjectKey
-from tests.controllers.core.build import NOW, ZONE, condition, deleting, inputs, record_set, units, zone
+from tests.controllers.core.build import EARLIER, NOW, ZONE, condition, deleting, inputs, record_set, units, zone
 
 TRUE, FALSE, UNKNOWN = ConditionStatus.TRUE, ConditionStatus.FALSE, ConditionStatus.UNKNOWN
 
@@ -272,3 +273,80 @@ def test_rejected_record_set_update_reports_the_stored_generation() -> None:
         "Waiting for the provider.",
     )
     assert condition_of(project(record_set("www"), denied, previous, of), "Programmed") == (TRUE, "Programmed", "")
+
+
+PUBLISHED = condition("Programmed", "True", "Programmed")
+REJECTED = condition_false(Reason.NOT_ALLOWED_BY_ZONE, "No grant.")
+
+
+def test_accepted_record_set_without_an_item_waits_for_the_provider() -> None:
+    status = project(record_set("www"), ACCEPTED, None, None)
+    assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+
+
+@pytest.mark.parametrize(
+    ("is_terminating", "is_requested", "expected"), [(True, True, UNKNOWN), (True, False, TRUE), (False, True, TRUE)]
+)
+def test_programmed_is_hidden_only_while_the_records_are_being_deleted(
+    is_terminating: bool, is_requested: bool, expected: ConditionStatus
+) -> None:
+    claim = record_set("www", metadata=deleting() if is_terminating else {})
+    item = build_item(claim).model_copy(update={"deletion_requested": is_requested})
+    programmed = condition_of(project(claim, ACCEPTED, item, result(item, PUBLISHED)), "Programmed")
+    assert programmed is not None
+    assert programmed[0] is expected
+
+
+def test_terminating_record_set_of_a_rejected_zone_waits_for_the_provider() -> None:
+    status = project(record_set("www", metadata=deleting(generation=2)), REJECTED, build_item(record_set("www")), None)
+    assert condition_of(status, "Programmed") == (UNKNOWN, "Reconciling", "Waiting for the provider.")
+
+
+@pytest.mark.parametrize(("reported", "is_warned"), [("True", True), ("False", False)])
+def test_hidden_warning_does_not_replace_a_provider_error(reported: str, is_warned: bool) -> None:
+    claim = record_set("www")
+    item = build_item(claim)
+    of = result(item, condition("Programmed", reported, "Reason"))
+    status = project_record_set(claim, ZONE, ACCEPTED, item, of, NOW, hidden_by=item).status
+    assert any("hidden" in each.message for each in status.conditions) is is_warned
+
+
+@pytest.mark.parametrize(("generation", "expected"), [(2, TRUE), (1, UNKNOWN)])
+def test_rejected_record_set_with_options_keeps_only_a_result_of_its_generation(
+    generation: int, expected: ConditionStatus
+) -> None:
+    claim = record_set("www", metadata={"generation": 2}, options={"mode": "raw"})
+    before = RecordSetStatus.model_validate({"conditions": [PUBLISHED | {"observedGeneration": generation}]})
+    item = build_item(claim)
+    status = project(replace(claim, status=before), REJECTED, item, result(item, PUBLISHED))
+    assert find_condition(status.conditions, "Programmed").status is expected  # type: ignore[union-attr]
+
+
+@pytest.mark.parametrize(("previous", "since"), [("Unknown", EARLIER), ("True", NOW)])
+def test_fallback_condition_keeps_its_transition_time_only_if_it_was_unknown(previous: str, since: str) -> None:
+    rejected = condition("Programmed", "False", "QuotaIsUsedUp") | {"lastTransitionTime": NOW}
+    before = [Condition.model_validate(condition("Programmed", previous, "Reason"))]
+    status = RecordSetStatus.model_validate({"conditions": [rejected]})
+    assert strip_provider_status(status, RECORD_SET_REASONS, "no", before).conditions[0].last_transition_time == since
+
+
+def test_terminating_zone_does_not_report_the_provider_as_programmed() -> None:
+    stored = units(compose(inputs()), metadata=deleting())
+    status = project_zone(zone(deleting()), None, stored, (), NOW).status
+    assert isinstance(status, ZoneStatus)
+    assert condition_of(status, "Programmed") == (
+        FALSE,
+        "ProviderChangePending",
+        "Waiting for the provider to clean up.",
+    )
+
+
+def test_zone_keeps_its_name_servers_while_the_result_is_stale() -> None:
+    edited = replace(zone({"generation": 2}), status=ZoneStatus(name_servers=("ns.before.test",)))
+    status = project_zone(edited, ACCEPTED, units(compose(inputs())), (), NOW).status
+    assert status.dump()["nameServers"] == ["ns.before.test"]
+    assert condition_of(ZoneStatus.model_validate(status.dump()), "Programmed") == (
+        UNKNOWN,
+        "Reconciling",
+        "Waiting for the provider.",
+    )

@@ -9,6 +9,7 @@ import pytest
 
 from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
+from controllers.api.replacement import find_replacements
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import assign_parts, build_item
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures
@@ -78,3 +79,35 @@ def test_rejected_zone_keeps_records_only_for_a_replacement_in_their_namespace()
 def test_types_of_one_name_share_a_part() -> None:
     old, ipv6 = build_item(OLD), build_item(record_set("ipv6", **AAAA))
     assert assign_parts([old, ipv6], {old.key: 3}) == {0: [], 3: [ipv6, old]}
+
+
+def test_provider_without_atomic_replacement_deletes_at_once() -> None:
+    stored = units(step(None, OLD))
+    assert deletions(compose(inputs(TERMINATING, record_set("new"), zone_class=None, units=stored))) == {"old": True}
+
+
+@pytest.mark.parametrize(("atomic", "other"), [(True, []), (False, [record_set("ipv6", **AAAA)])])
+def test_recreated_record_set_revives_an_item_that_cannot_have_been_replaced(
+    atomic: bool, other: list[RecordSet]
+) -> None:
+    requested = step(step(None, OLD, *other), TERMINATING, *other)
+    revived = compose(inputs(OLD, *other, provider=ATOMIC if atomic else provider(), units=units(requested)))
+    assert deletions(revived)["old"] is False
+
+
+def test_deletion_does_not_wait_for_a_cname_when_another_replacement_is_admitted() -> None:
+    generated = {"labels": {OWNER_NAMESPACE_LABEL: "team", OWNER_NAME_LABEL: "shop"}}
+    old, cname = record_set("old", metadata=deleting(**generated)), record_set("z", metadata=generated, **CNAME)
+    assert deletions(step(step(None, OLD), old, record_set("new"), cname)) == {"old": True, "new": False}
+
+
+def test_single_address_does_not_wait_for_a_cname_that_another_type_blocks() -> None:
+    text = record_set("text", type="TXT", txt={"values": ["x"]})
+    given = inputs(TERMINATING, text, record_set("new", **CNAME), provider=ATOMIC, units=units(step(None, OLD, text)))
+    assert deletions(compose(replace(given, replacement_cutoff="2000-01-01T00:00:00Z")))["old"] is True
+
+
+def test_item_without_a_grant_replaces_nothing() -> None:
+    old, new = build_item(OLD).model_copy(update={"deletion_requested": True}), build_item(record_set("new"))
+    assert find_replacements([old, new])
+    assert not find_replacements([old, new.model_copy(update={"allowed": False})])

@@ -8,7 +8,7 @@ from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose
-from tests.controllers.core.build import condition, inputs, meta, record_set, unit
+from tests.controllers.core.build import condition, inputs, meta, provider, record_set, unit
 
 ORIGINAL, RECREATED = record_set("www"), record_set("www", metadata={"uid": "another"}, ttl=77)
 PROGRAMMED = replace(
@@ -73,3 +73,11 @@ def test_restart_hides_results_that_were_never_reported() -> None:
 def test_restart_does_not_hide_current_results() -> None:
     assert compose(inputs(PROGRAMMED, units=[at(AFTER, 2, 1)]), CompositionCache()).stale_results == frozenset()
     assert compose(inputs(RECREATED, units=[at(AFTER, 2, 2)]), CompositionCache()).stale_results == frozenset()
+
+
+def test_result_stays_visible_when_the_recreated_record_set_is_rejected() -> None:
+    text = record_set("text", type="TXT", txt={"values": ["x"]})
+    same_ttl = provider(zoneUnit={"validationRules": [{"rule": "self.ttl == other.ttl"}]})
+    composed = compose(inputs(RECREATED, text, provider=same_ttl, units=[at(spec_of(ORIGINAL, text), 1, 1)]))
+    assert not composed.record_results[RECREATED.key].accepted
+    assert composed.stale_results == frozenset()

@@ -9,7 +9,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.write_failure import WriteFailure, apply_write_failures, errors_by_claim, fallback_specs
 from kube.errors import Invalid, StatusCause, TooLarge
-from tests.controllers.core.build import inputs, record_set, units
+from tests.controllers.core.build import deleting, inputs, provider, record_set, units
 
 
 def spec(**texts: str | None) -> ZoneUnitSpec:
@@ -125,3 +125,13 @@ def test_record_set_does_not_see_errors_of_other_record_sets() -> None:
         "b": f"{beginning}odd",
         "c": f"{beginning}another change in the same write is invalid.",
     }
+
+
+def test_rejected_replacement_reports_the_error_and_the_replaced_record_set_names_it() -> None:
+    atomic = provider(zoneUnit={"atomicReplacement": True})
+    (stored,) = units(compose(inputs(record_set("old"), provider=atomic)))
+    old, new = record_set("old", metadata=deleting()), record_set("new")
+    composed = compose(inputs(old, new, provider=atomic, units=[stored]))
+    failed = apply_write_failures(composed, {0: WriteFailure(0, Invalid("no"), stored.spec)})
+    assert failed.record_results[new.key].reason is Reason.RECONCILE_ERROR
+    assert "team/new blocks" in failed.record_results[old.key].message

@@ -9,18 +9,18 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import ConditionStatus, Reason
-from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST
+from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST, RECORD_SETS
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
-from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
+from controllers.core.zoneunit.writer import EXPECTATION_TIMEOUT_S, Expectations, ZoneUnitWriter
 from kube.client import Client, PropagationPolicy
 from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
-from tests.controllers.core.build import deleting, inputs, record_set, unit, zone
+from tests.controllers.core.build import ZONE, deleting, inputs, record_set, unit, units, zone
 
 EMPTY_COMPOSITION = Composition(MergedZoneUnit({}, {}, {}, frozenset()), None, {}, zone_needs_finalizer=True)
 
@@ -32,6 +32,7 @@ class Recorder(Client):
         super().__init__(ClientConfig("http://127.0.0.1:1"))
         self.requested: list[str] = []
         self.failure: Exception | None = None
+        self.created: list[Mapping[str, Any]] = []
 
     async def patch_merge(
         self,
@@ -83,6 +84,7 @@ class Recorder(Client):
         if "bad" in names:
             cause = StatusCause(f"spec.recordSets[{names.index('bad')}].ttl", "FieldValueInvalid", "no")
             raise Invalid("no", code=422, reason="Invalid", causes=(cause,))
+        self.created.append(obj)
         return {}
 
     async def delete(
@@ -225,3 +227,62 @@ async def test_finalizer_conflict_postpones_a_whole_dynamic_update() -> None:
     parts = apply_finalizer_failures(composed, failures).parts
     assert parts is not None
     assert [item.key for item in parts[0].record_sets] == [static.key]
+
+
+async def test_further_part_is_created_without_its_invalid_item() -> None:
+    client, composed = Recorder(), compose(inputs(record_set("bad", "bad"), record_set("good")))
+    assert composed.parts is not None
+    further = replace(composed, parts={1: composed.parts[0].model_copy(update={"part": 1})})
+    await ZoneUnitWriter(client, Expectations()).write_zone_units(inputs(), further)
+    assert client.requested[1:] == ["create example.part-1 good"]
+
+
+@pytest.mark.parametrize(
+    ("metadata", "is_needed", "requested"),
+    [(deleting(), False, ["example"]), (deleting(), True, []), ({"finalizers": [CORE_FINALIZER]}, False, [])],
+)
+async def test_zone_is_released_only_when_it_is_terminating_and_cleaned_up(
+    metadata: dict[str, Any], is_needed: bool, requested: list[str]
+) -> None:
+    client, composed = Recorder(), replace(EMPTY_COMPOSITION, zone_needs_finalizer=is_needed)
+    await ZoneUnitWriter(client, Expectations()).remove_finalizers(inputs(zone=zone(metadata)), composed)
+    assert client.requested == requested
+
+
+async def test_zone_units_of_an_empty_terminating_zone_are_deleted() -> None:
+    client, given = Recorder(), inputs(zone=zone(deleting()), units=units(compose(inputs())))
+    await ZoneUnitWriter(client, Expectations()).write_zone_units(given, compose(given))
+    assert client.requested == ["delete example"]
+
+
+async def test_reconcile_request_is_copied_once_and_only_to_part_0() -> None:
+    request = {"annotations": {RECONCILE_REQUEST: "now"}}
+    client, composed = Recorder(), compose(inputs(record_set("www")))
+    assert composed.parts is not None
+    writer, main = ZoneUnitWriter(client, Expectations()), composed.parts[0]
+    both = replace(composed, parts={0: main, 1: main.model_copy(update={"part": 1})})
+    await writer.write_zone_units(inputs(zone=zone(request)), both)
+    assert [each["metadata"]["name"] for each in client.created if "annotations" in each["metadata"]] == ["example"]
+    client.requested.clear()
+    await writer.write_zone_units(inputs(zone=zone(request), units=[unit(main, metadata=request)]), EMPTY_COMPOSITION)
+    assert client.requested == []
+
+
+def test_write_that_never_reaches_the_cache_stops_blocking_the_zone() -> None:
+    now = 0.0
+    expectations = Expectations(lambda: now)
+    expectations.expect_write(ZONE, ZONE, "")
+    assert not expectations.satisfied(ZONE, [])
+    now = EXPECTATION_TIMEOUT_S
+    assert expectations.satisfied(ZONE, [])
+
+
+async def test_status_rejection_with_causes_is_raised_without_another_request(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def reject(*_: Any, **__: Any) -> None:
+        raise Invalid("no", causes=(StatusCause("status", "FieldValueInvalid", "no"),))
+
+    client, claim = Recorder(), record_set("www")
+    monkeypatch.setattr(client, "patch_json", reject)
+    monkeypatch.setattr(client, "list", None)
+    with pytest.raises(Invalid):
+        await ZoneUnitWriter(client, Expectations()).write_status(RECORD_SETS, claim.meta, claim.status)
