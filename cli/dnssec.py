@@ -20,22 +20,15 @@ from cli.key import find_zone
 from cli.table import TableWriter
 from cli.zone.lifecycle_command import disable_command, enable_command
 from controllers.api.group import DNSSEC_LABEL, DNSSEC_NAMESPACE, SECRETS, ZONES
-from controllers.providers.hosted.dnssec.keys import (
+from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem
+from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, load_private_key
+from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
-    CURVES,
-    EDDSA_ALGORITHMS,
     NO_DS_ANNOTATION,
     RESTORE_HINT,
     RETIRE_ANNOTATION,
-    RSA_ALGORITHMS,
     STANDBY_ENTRY,
-    Key,
-    KeyRing,
-    KeyState,
-    Role,
-    bind_to_pem,
     build_secret,
-    load_private_key,
     merge_keys,
     secret_name,
 )
@@ -242,10 +235,9 @@ def read_bind_key(stem: str) -> tuple[str, Key, bytes]:
         (record,) = rrset
         role, state = {257: (Role.KSK, KeyState.PUBLISHED), 256: (Role.ZSK, KeyState.ACTIVE)}[record.flags]
         key = Key(role, record.to_text(chunksize=0), state, int(time.time()))
-        if key.algorithm not in (*RSA_ALGORITHMS, *CURVES, *EDDSA_ALGORITHMS):
+        if key.algorithm not in SUPPORTED_ALGORITHMS:
             raise CommandError(f"{stem} uses algorithm {key.algorithm}; roll the zone over to 8, 10 or 13 to 16 first")
-        fields = re.findall(r"^(\w+):\s*(\S+)", Path(f"{stem}.private").read_text(encoding="utf-8"), re.MULTILINE)
-        pem = bind_to_pem(key.algorithm, dict(fields))
+        pem = bind_to_pem(key.algorithm, Path(f"{stem}.private").read_text(encoding="utf-8"))
     except (ValueError, KeyError, AttributeError, dns.exception.DNSException):  # The error may quote the private key.
         raise CommandError(f"{stem} is not a BIND-format key pair with flags 256 or 257; check both files") from None
     if load_private_key(key, pem) is None:

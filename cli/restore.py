@@ -42,7 +42,7 @@ from controllers.api.group import (
 )
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS
 from controllers.api.update_key import UPDATE_KEYS
-from controllers.providers.hosted.dnssec.keys import merge_keys
+from controllers.providers.hosted.dnssec.secret import merge_keys
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Invalid, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey, ResourceRef

@@ -8,49 +8,40 @@ lost Secret and overrides one that was restored from an older backup.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import Any, Final
 
-from dns.dnssecalgs.base import GenericPrivateKey
-
-from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
+from controllers.api.condition import Reason, condition_false
 from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
-from controllers.providers.hosted.dnssec.keys import (
+from controllers.providers.hosted.dnssec.inputs import SignedRollout, ZoneInputs, gather_inputs, reported_keys
+from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
+from controllers.providers.hosted.dnssec.parent import ParentMonitor, ParentRequest
+from controllers.providers.hosted.dnssec.rollover import (
+    ParentDS,
+    add_keys,
+    advance,
+    end_of_life_s,
+    restart_waits,
+    set_state,
+)
+from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
     NO_DS_ANNOTATION,
     RESTORE_HINT,
     RETIRE_ANNOTATION,
-    STANDBY_ENTRY,
     STATE_ENTRY,
-    KeyRing,
     KeySecret,
-    KeyState,
-    KeyUnavailableError,
-    Role,
     build_secret,
-    ds_record,
-    load_private_key,
-    parse_ring,
     secret_name,
 )
-from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
-from controllers.providers.hosted.dnssec.rollover import add_keys, advance, end_of_life_s
-from controllers.providers.hosted.dnssec.signer import KEY_TYPES, SigningConfig
-from controllers.providers.hosted.dnssec.status import build_status
-from controllers.providers.hosted.parameters import parse_address_port
-from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION, STATE_ANNOTATION, Signing
-from controllers.providers.hosted.zoneunit.snapshot import (
-    DesiredRecordSet,
-    DesiredRecordSets,
-    NameCache,
-    RecordKey,
-    SnapshotHistory,
-)
-from controllers.providers.hosted.zoneunit.status import compute_rollout
-from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
+from controllers.providers.hosted.dnssec.status import Phase, build_status
+from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
+from controllers.providers.hosted.parameters import DnssecPolicy, parse_address_port
+from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION, Signing
+from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHistory
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.context import ControllerContext
 from controllers.runtime.metrics import DNSSEC_ERROR, SIGNATURE_EXPIRY
@@ -59,78 +50,17 @@ from kube.errors import AlreadyExists, Conflict, KubeError, RetryableError
 from kube.informer import Change, Informer
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey
-from zonemodel.name import APEX, ancestors
+from zonemodel.name import ancestors
 from zonemodel.records import RecordType
 
 PROPAGATION_DELAY_S: Final = 300
 RETRY_S: Final = 30.0
 MAX_NSEC3_DOMAIN_CHARS: Final = 220
-RESERVED: Final = "type: the apex DNSKEY, CDS and CDNSKEY records of a signed zone are generated; delete this RecordSet"
+"""A longer domain leaves no room for the label that holds the hash."""
 
 
-def _reserved_name(item: DesiredRecordSet) -> str | None:
-    return APEX if item.source.name == APEX and item.source.type.code in KEY_TYPES else None
-
-
-@dataclass(slots=True)
-class ZoneKeys:
-    """The cached DNSSEC state of one zone. `problem` is one that does not prevent signing."""
-
-    domain: str
-    secret_key: ObjectKey
-    secret: KeySecret | None = None
-    ring: KeyRing = field(default_factory=lambda: KeyRing(()))
-    private: dict[str, GenericPrivateKey] = field(default_factory=dict, repr=False)
-    signing: Signing = field(default_factory=Signing)
-    check: ParentCheck | None = None
-    problem: str = ""
-    ds_mismatch: bool = False
-    reserved: NameCache = field(default_factory=lambda: NameCache(_reserved_name))
-
-    def load(self, secret: KeySecret | None, ring: KeyRing) -> None:
-        """Use a new state. `signing.config` becomes None if a private key is missing."""
-        if (secret, ring) == (self.secret, self.ring):
-            return
-        self.secret, self.ring = secret, ring
-        loaded = {key.entry: load_private_key(key, secret.data.get(key.entry, b"")) for key in ring.keys if secret}
-        self.private = {entry: key for entry, key in loaded.items() if key is not None}
-        self.signing.config = (
-            SigningConfig.build(self.domain, ring, self.private) if ring.keys and not self.missing else None
-        )
-        self.signing.state = ring.encode()
-
-    @property
-    def missing(self) -> list[str]:
-        needed = self.ring.select(Role.KSK) + self.ring.select(Role.ZSK, KeyState.PUBLISHED, KeyState.ACTIVE)
-        return [key.id for key in needed if key.entry not in self.private]
-
-    @property
-    def failure(self) -> ConditionResult | None:
-        """The Zone's Programmed condition if the zone cannot be signed or validated."""
-        if self.signing.error or not self.ds_mismatch:
-            return self.signing.error
-        offered = " and ".join(f"`{ds_record(self.domain, key)}`" for key in self.ring.offered)
-        return condition_false(
-            Reason.EXTERNAL_RESOURCE_MISMATCH,
-            f"The parent's DS records for {self.domain} match no key, so validation fails. Restore a backup that has "
-            f"their keys, run `dns-api dnssec import`, or {f'replace them with {offered}' if offered else 'remove them'}. "
-            "Do not replace them while other name servers sign the domain.",
-        )
-
-    def requested(self, annotation: str) -> list[str]:
-        return self.secret.meta.annotations.get(annotation, "").split() if self.secret else []
-
-    def stored(self, entry: str) -> KeyRing | None:
-        return parse_ring(self.secret.data.get(entry, b"")) if self.secret else None
-
-    def reject_reserved(self, parts: tuple[DesiredRecordSets, ...]) -> tuple[DesiredRecordSets, ...]:
-        """Mark the RecordSets that collide with generated records as invalid."""
-        return tuple(
-            tuple(replace(item, entry=None, error=RESERVED) if _reserved_name(item) else item for item in items)
-            if names and self.ring.keys
-            else items
-            for items, names in zip(parts, self.reserved.get(parts), strict=True)
-        )
+class KeyUnavailableError(Exception):
+    """A zone cannot be signed. The message describes the fix."""
 
 
 class KeyManager:
@@ -145,6 +75,23 @@ class KeyManager:
         self._written: MutationCache[KeySecret] = MutationCache(context.now)
         self._zones: dict[ObjectKey, ZoneKeys] = {}
 
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Watch the Secrets. Only the leader holds private keys, and missing permissions do not affect unsigned zones."""
+        tasks = []
+        try:
+            if self._namespace:
+                tasks.append(asyncio.create_task(self.secrets.run()))
+                await self.secrets.attempted.wait()
+            yield
+        finally:
+            SIGNATURE_EXPIRY.clear()
+            for key in list(self._zones):
+                self.forget(key)
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
     def zones_for_secret(self, change: Change[KeySecret]) -> list[ObjectKey]:
         if change.new is None:
             self._written.forget(change.key)
@@ -157,95 +104,90 @@ class KeyManager:
             with suppress(KeyError):
                 DNSSEC_ERROR.remove(str(key))
 
-    def export_expiry(self, view: HostedView) -> None:
-        """Export the expiry of the published signatures, even if the zone cannot be reconciled."""
-        if view.manifest and (expiration_s := view.manifest.time_s(EXPIRATION_ANNOTATION)):
-            SIGNATURE_EXPIRY.labels(str(view.key)).set_function(lambda: expiration_s - self._now_s())
-        else:
-            with suppress(KeyError):
-                SIGNATURE_EXPIRY.remove(str(view.key))
-
-    @asynccontextmanager
-    async def running(self) -> AsyncIterator[None]:
-        """Watch the Secrets. Only the leader holds private keys, and missing permissions do not affect unsigned zones."""
-        task = asyncio.create_task(self.secrets.run()) if self._namespace else None
-        try:
-            if task:
-                await self.secrets.attempted.wait()
-            yield
-        finally:
-            SIGNATURE_EXPIRY.clear()
-            for key in list(self._zones):
-                self.forget(key)
-            if task:
-                task.cancel()
-                await asyncio.wait([task])
-
     async def prepare(
         self, view: HostedView, main: ZoneUnit, decision: PublishDecision, history: SnapshotHistory | None
     ) -> ZoneKeys | None:
-        """Take the steps that are due and return how to sign the zone, or None if DNSSEC does not apply to it."""
-        domain, manifest = main.spec.zone.domain_name, view.manifest
-        key = ObjectKey(self._namespace, secret_name(view.key.namespace, domain))
-        cached = self.secrets.get(key)
-        secret = self._written.latest(key, cached.meta if cached else None, cached)
-        stored = parse_ring(secret.data.get(STATE_ENTRY, b"")) if secret else None
-        copy = parse_ring(manifest.meta.annotations.get(STATE_ANNOTATION, "")) if manifest else None
-        ring = max(filter(None, (stored, copy)), key=lambda each: each.revision, default=KeyRing(()))
-        was_signed = bool(manifest.spec.soa_signatures if manifest else _reported_keys(main))
-        applies = was_signed or (ring.keys and ring.revision) or (decision.dnssec and decision.dnssec.enabled)
-        if not applies or decision.action is PublishAction.CONFLICT:
+        """Call `reconcile` with the inputs of a hosted zone's reconcile."""
+        if decision.action is PublishAction.CONFLICT:  # The Zone that serves the domain may use the same Secret.
             self.forget(view.key)
-            if secret and stored and not stored.keys and decision.dnssec:
-                with suppress(KubeError):  # An empty key ring does no harm.
-                    await self._client.delete(SECRETS, **key._asdict(), resource_version=secret.meta.resource_version)
             return None
         zone = self._zones.get(view.key)
-        if zone is None or zone.secret_key != key:
-            zone = self._zones[view.key] = ZoneKeys(domain, key)
-        zone.load(secret, ring)
-        zone.problem, zone.signing.error = "", None
+        signing = zone.signing if zone else Signing()
+        return await self.reconcile(gather_inputs(view, main, decision, history, signing))
+
+    async def reconcile(self, inputs: ZoneInputs) -> ZoneKeys | None:
+        """Take the steps that are due and return how to sign the zone, or None if DNSSEC does not apply to it.
+
+        Raises:
+            KubeError: Writing the Secret failed in a way that a retry can fix. Other failures are in the result.
+        """
+        secret_key = ObjectKey(self._namespace, secret_name(inputs.key.namespace, inputs.domain))
+        secret = self._get_secret(secret_key)
+        ring = _newest_ring(secret, inputs)
+        if not _dnssec_applies(ring, inputs):
+            self.forget(inputs.key)
+            if secret is not None and inputs.policy is not None:
+                await self._delete_if_empty(secret)
+            return None
+
+        zone = self._zones.get(inputs.key)
+        if zone is None or zone.secret_key != secret_key:  # A Zone can be recreated with another domain.
+            zone = self._zones[inputs.key] = ZoneKeys(inputs.key, inputs.domain, secret_key)
+        zone.load(secret, ring or KeyRing(()))
+        zone.problem = ""
+        zone.signing.error = None
         try:
             self._require_access()
-            if not (stored or copy or zone.requested(ABANDON_ANNOTATION)) and (was_signed or secret):
-                raise KeyUnavailableError(f"Secret {key} is missing or has no valid {STATE_ENTRY}. {RESTORE_HINT}")
-            await self._step(zone, view, decision, history)
-            if zone.missing:
-                raise KeyUnavailableError(
-                    f"Secret {key} has no usable private key for {', '.join(zone.missing)}. {RESTORE_HINT}"
-                )
+            if ring is None:
+                _require_first_use(zone, inputs)
+            await self._step(zone, inputs)
+            _require_private_keys(zone)
         except KeyUnavailableError as error:
             zone.signing.error = condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, f"Cannot sign the zone. {error}")
         return zone
 
     def report(self, main: ZoneUnit, zone: ZoneKeys, manifest: ManifestObject | None) -> dict[str, Any]:
         """Update the error metric and return the DNSSEC part of `status.provider.data`."""
-        problem = zone.failure.message if zone.failure else zone.problem
-        expiration_s = manifest.time_s(EXPIRATION_ANNOTATION) if manifest else 0
-        DNSSEC_ERROR.labels(str(main.key)).set(bool(problem))
-        if not zone.ring.keys and not problem:
+        action = zone.next_action()
+        DNSSEC_ERROR.labels(str(main.key)).set(action is not None and action.phase is Phase.ERROR)
+        if action is None:
             return {}
-        note = zone.check.note if zone.check else ""
-        if not (zone.ring.policy.enabled or zone.requested(NO_DS_ANNOTATION) or (zone.check and zone.check.found)):
-            note += f" If the domain is private and has no DS record, run `dns-api dnssec confirm-no-ds {main.key}`."
-        if problem and zone.ring.keys and not zone.ring.policy.enabled:
-            problem += f" The zone becomes unsigned after its DS records are removed from the parent. {note}"
-        status = build_status(zone.domain, zone.ring, str(zone.secret_key), expiration_s, note, problem).dump()
-        return {"dnssec": status | {"keys": status["keys"] or _reported_keys(main)}}
+        expiration_s = manifest.time_s(EXPIRATION_ANNOTATION) if manifest else 0
+        status = build_status(zone.domain, zone.ring, action, str(zone.secret_key), expiration_s).dump()
+        if not zone.ring.keys:  # The state is lost, so the status must go on showing that the zone was signed.
+            status["keys"] = reported_keys(main)
+        return {"dnssec": status}
+
+    def export_expiry(self, view: HostedView) -> None:
+        """Export the expiry of the published signatures, even if the zone cannot be reconciled."""
+        expiration_s = view.manifest.time_s(EXPIRATION_ANNOTATION) if view.manifest else 0
+        if expiration_s:
+            SIGNATURE_EXPIRY.labels(str(view.key)).set_function(lambda: expiration_s - self._now_s())
+        else:
+            with suppress(KeyError):
+                SIGNATURE_EXPIRY.remove(str(view.key))
 
     def wait_s(self, zone: ZoneKeys) -> float | None:
         """Return the delay until the next timed step. Servers and parent checks trigger the other steps."""
-        now_s, signer = self._now_s(), zone.signing.signer
-        times_s = [key.due_s or end_of_life_s(zone.ring, key) for key in zone.ring.keys]
-        waits_s = [each + 1 - now_s for each in times_s if each and each + 1 > now_s]
+        now_s = self._now_s()
+        waits_s: list[float] = []
+        for key in zone.ring.keys:
+            due_s = key.due_s or end_of_life_s(zone.ring, key)
+            if due_s is not None and due_s >= now_s:
+                waits_s.append(due_s + 1 - now_s)  # A step is taken in the first second after its time.
+        signer = zone.signing.signer
         if zone.signing.error or zone.problem:
             waits_s.append(RETRY_S)
-        if signer and not zone.signing.error:
-            waits_s.append(max(signer.refresh_s - now_s, 1.0))
+        if signer is not None and zone.signing.error is None:
+            waits_s.append(max(signer.refresh_s - now_s, 1))
         return min(waits_s, default=None)
 
-    def _now_s(self) -> float:
-        return self._context.wall_clock().timestamp()
+    def _now_s(self) -> int:
+        return int(self._context.wall_clock().timestamp())
+
+    def _get_secret(self, key: ObjectKey) -> KeySecret | None:
+        cached = self.secrets.get(key)
+        return self._written.latest(key, cached.meta if cached else None, cached)
 
     def _require_access(self) -> None:
         if not self._namespace:
@@ -258,117 +200,207 @@ class KeyManager:
                 f"The manager cannot read Secrets in namespace {self._namespace}. Check its Role."
             )
 
-    async def _step(
-        self, zone: ZoneKeys, view: HostedView, decision: PublishDecision, history: SnapshotHistory | None
-    ) -> None:
-        policy, ring, now_s = decision.dnssec, zone.ring, int(self._now_s())
-        if policy is None:  # A frozen zone keeps its keys and refreshes its signatures.
+    async def _delete_if_empty(self, secret: KeySecret) -> None:
+        """Delete the Secret that remains after signing was disabled."""
+        # An unreadable state can belong to private keys that are still needed, and imported keys wait to be used.
+        ring = secret.ring
+        if ring is None or ring.keys:
             return
-        if policy.nsec3 and len(zone.domain) > MAX_NSEC3_DOMAIN_CHARS:
-            policy = policy.model_copy(update={"nsec3": False})
-            zone.problem = "The domain is too long for NSEC3, so it uses NSEC. Unset dnssec.nsec3 in the ZoneClass."
-        if not policy.enabled or any(key.id in zone.requested(ABANDON_ANNOTATION) for key in ring.keys):
-            # Removing the whole `dnssec` block must not change how the zone is signed or where its parent is.
-            policy = (policy if policy.model_dump(exclude_defaults=True) else ring.policy).model_copy(
-                update={"enabled": False}
-            )
-        elif zone.missing:
+        with suppress(KubeError):  # An empty key ring does no harm.
+            meta = secret.meta
+            await self._client.delete(SECRETS, **meta.key._asdict(), resource_version=meta.resource_version)
+
+    async def _step(self, zone: ZoneKeys, inputs: ZoneInputs) -> None:
+        """Compute the next state of the key ring, and store it if it differs."""
+        if inputs.policy is None:  # A frozen zone keeps its keys and refreshes its signatures.
             return
-        if ring.offered and view.manifest and not view.manifest.spec.soa_signatures:
-            # The Secret was restored after the zone became unsigned, so unsigned records may be cached.
-            keys = (
-                replace(key, state=KeyState.PUBLISHED, due_s=None) if key.role is Role.KSK else key for key in ring.keys
-            )
-            ring = replace(ring, keys=tuple(keys), policy=policy)
+        policy = _effective_policy(zone, inputs.policy)
+        if policy.enabled and zone.missing:  # Nothing can be published until the keys are restored or abandoned.
+            return
+
+        ring = zone.ring
+        if _was_restored_after_unsigning(ring, inputs):
+            # Unsigned answers may be cached, so a DS record is no safer than for new keys.
+            ring = set_state(ring, ring.select(Role.KSK), KeyState.PUBLISHED)
+            ring = replace(ring, policy=policy)
         elif policy.dump() != ring.policy.dump():
+            # A policy changes what is published, so keys move on only after the name servers serve the result.
             ring = replace(ring, policy=policy, unsign_s=None)
         elif ring.keys:
-            ring = self._advance(zone, view, decision, history)
-        pems: Mapping[str, bytes] = {}
+            ring = self._advance(zone, inputs)
+
+        new_private_keys: Mapping[str, bytes] = {}
         if policy.enabled:
-            ring, pems = add_keys(ring, zone.requested(RETIRE_ANNOTATION), now_s)
-        if ring != zone.ring or (zone.secret and zone.stored(STATE_ENTRY) != ring):
-            await self._save(zone, replace(ring, revision=max(ring.revision + 1, now_s)), pems)
+            ring, new_private_keys = add_keys(ring, zone.requested(RETIRE_ANNOTATION), self._now_s())
 
-    def _advance(
-        self, zone: ZoneKeys, view: HostedView, decision: PublishDecision, history: SnapshotHistory | None
-    ) -> KeyRing:
-        ring, header, now_s = zone.ring, decision.header, int(self._now_s())
-        assert header is not None, "a zone with a policy has a header"
-        policy, signer, revision = ring.policy, zone.signing.signer, zone.signing.revision_in(history)
-        served = False
-        if history and signer and revision is not None:
-            rollout = compute_rollout(view.live, view.manifest, history, decision.min_ready_servers)
-            served = rollout.record_condition(revision) is PROGRAMMED
-            zone_ttl = ring.zone_ttl.observe(signer.max_ttl_s, now_s)
-            if view.manifest:
-                zone_ttl = replace(zone_ttl, until_s=max(zone_ttl.until_s, view.manifest.time_s(UNSIGNED_UNTIL)))
-            ring = replace(ring, zone_ttl=zone_ttl, dnskey_ttl=ring.dnskey_ttl.observe(signer.dnskey_ttl_s, now_s))
-        if not served and not zone.missing:
+        is_secret_outdated = zone.secret is not None and zone.secret.ring != ring
+        if ring != zone.ring or is_secret_outdated:
+            await self._save(zone, ring, new_private_keys)
+
+    def _advance(self, zone: ZoneKeys, inputs: ZoneInputs) -> KeyRing:
+        """Return the ring after the transitions that the name servers and the parent allow."""
+        ring, now_s = zone.ring, self._now_s()
+        is_served = False
+        rollout = inputs.rollout
+        if rollout is not None and rollout.config == zone.signing.config:
+            ring = _observe_ttls(ring, rollout, inputs, now_s)
+            is_served = rollout.is_served
+        # Lost keys can never be served again. They get here only to be removed, which depends on the parent alone.
+        if not is_served and not zone.missing:
             return ring
-        request = ParentRequest(
-            frozenset(ds_record(zone.domain, key) for key in ring.offered)
-            if ring.offered or not policy.enabled
-            else None,
-            frozenset(server.name for server in header.name_servers),
-            tuple(map(parse_address_port, policy.parent_servers)),
-            decision.resolvers or (),
-            view.endpoints,
-            policy.parent_check_interval,
-            waiting=not policy.enabled or any(key.state is not KeyState.ACTIVE for key in ring.select(Role.KSK)),
-            confirmed_absent=not policy.enabled and bool(zone.requested(NO_DS_ANNOTATION)),
-        )
-        previous = zone.check.request if zone.check else request
-        if (previous.servers, previous.resolvers) != (request.servers, request.resolvers):
-            zone.ds_mismatch = False  # It outlasts failed checks, but says nothing about another parent.
-        zone.check = self.parents.request(view.key, request)
-        parent, delay_s = zone.check.found, policy.propagation_delay
-        if parent:
-            zone.ds_mismatch = any(parent.answers) and not any(parent.matches(*ring.select(Role.KSK)))
-        if parent and zone.ds_mismatch:
-            if (standby := zone.stored(STANDBY_ENTRY)) and all(parent.matches(*standby.select(Role.KSK))):
-                return replace(ring, keys=tuple(replace(key, due_s=None) for key in standby.keys))
-            if offered := ring.offered:  # A rollover would change the DS record to publish, and reject standby keys.
-                keys = (replace(key, state=KeyState.READY) if key in offered else key for key in ring.keys)
-                return replace(ring, keys=tuple(replace(key, due_s=None) for key in keys))
-        if delay_s is None:
-            delay_s = PROPAGATION_DELAY_S + (header.soa.refresh if header.transfer.allow else 0)
-        advanced = advance(ring, parent, now_s, delay_s)
-        if history and advanced.offered and (child := self._undelegated_child(zone, history)):
-            zone.problem = zone.problem or (
-                f"With a DS record for this zone, the hosted zone {child} fails validation. Add an NS RecordSet for it."
-            )
-            return advanced if ring.offered else ring
-        return advanced
 
-    def _undelegated_child(self, zone: ZoneKeys, history: SnapshotHistory) -> str | None:
+        parent = self._check_parent(zone, inputs, ring.policy)
+        if parent is not None and zone.ds_mismatch:
+            standby = zone.secret.standby if zone.secret else None
+            if standby is not None and parent.all_refer_to(*standby.select(Role.KSK)):
+                return restart_waits(replace(ring, keys=standby.keys))
+            if ring.offered:
+                # Pause. A rollover would change the DS record to publish, and Active keys would reject standby keys.
+                return restart_waits(set_state(ring, ring.offered, KeyState.READY))
+
+        advanced = advance(ring, parent, now_s, _propagation_delay_s(ring.policy, inputs))
+        child = self._find_undelegated_child(zone.domain, inputs.record_keys) if advanced.offered else None
+        if child is None:
+            return advanced
+        zone.problem = zone.problem or (
+            f"With a DS record for this zone, the hosted zone {child} fails validation. Add an NS RecordSet for it."
+        )
+        # Hold back the first DS record. If one is offered already, stopping its rollovers would not help the child.
+        return advanced if ring.offered else ring
+
+    def _check_parent(self, zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPolicy) -> ParentDS | None:
+        """Keep the parent polled, update `zone.ds_mismatch`, and return the DS records if they are known."""
+        request = _build_parent_request(zone, inputs, policy)
+        previous = zone.parent_check
+        if previous is not None and not previous.request.has_same_parent(request):
+            zone.ds_mismatch = False  # It outlasts failed checks, but says nothing about another parent.
+        zone.parent_check = self.parents.request(zone.key, request)
+        parent = zone.parent_check.found
+        if parent is not None:
+            zone.ds_mismatch = parent.has_records and not parent.any_refers_to(*zone.ring.select(Role.KSK))
+        return parent
+
+    def _find_undelegated_child(self, domain: str, record_keys: Collection[RecordKey] | None) -> str | None:
         """Return a child zone that resolves only because it shares our servers. The signed zone denies that it exists."""
+        if record_keys is None:
+            return None
         for _, unit in self._context.informers.zone_units.items():  # noqa: PERF102 - not a dict
-            domain = unit.spec.zone.domain_name
-            name = domain.removesuffix(f".{zone.domain}")
-            if name != domain and unit.spec.provider == self._context.binding.provider:
-                cuts = (RecordKey(each, RecordType.NS) for each in (name, *ancestors(name)))
-                if (history.entries or {}).keys().isdisjoint(cuts):
-                    return domain
+            child = unit.spec.zone.domain_name
+            if not child.endswith(f".{domain}") or unit.spec.provider != self._context.binding.provider:
+                continue
+            name = child.removesuffix(f".{domain}")
+            is_delegated = any(RecordKey(cut, RecordType.NS) in record_keys for cut in (name, *ancestors(name)))
+            if not is_delegated:
+                return child
         return None
 
-    async def _save(self, zone: ZoneKeys, ring: KeyRing, pems: Mapping[str, bytes]) -> None:
+    async def _save(self, zone: ZoneKeys, ring: KeyRing, new_private_keys: Mapping[str, bytes]) -> None:
+        """Store a ring under a new revision, and use it only if that succeeds."""
+        # Taking the time keeps revisions increasing after the state was lost or restored from a backup.
+        ring = replace(ring, revision=max(ring.revision + 1, self._now_s()))
         old = zone.secret
-        manifest = build_secret(zone.secret_key, ring, {**(old.data if old else {}), **pems}, old.meta if old else None)
         try:
-            secret = KeySecret.parse(await (self._client.update if old else self._client.create)(SECRETS, manifest))
+            if old is None:
+                stored = await self._client.create(SECRETS, build_secret(zone.secret_key, ring, new_private_keys))
+            else:
+                manifest = build_secret(zone.secret_key, ring, {**old.data, **new_private_keys}, old.meta)
+                stored = await self._client.update(SECRETS, manifest)
         except (RetryableError, Conflict, AlreadyExists):
             raise
-        except KubeError as error:  # The existing keys can still refresh signatures.
-            zone.problem = f"Cannot write Secret {zone.secret_key} (HTTP {error.code}). Check the namespace and the manager's Role."
-            if not zone.ring.revision:
+        except KubeError as error:
+            zone.problem = (
+                f"Cannot write Secret {zone.secret_key} (HTTP {error.code}). "
+                "Check the namespace and the manager's Role."
+            )
+            if zone.ring.revision == 0:
                 raise KeyUnavailableError(zone.problem) from error
-            return
+            return  # The existing keys can still refresh signatures.
+        secret = KeySecret.parse(stored)
         self._written.record(zone.secret_key, secret.meta.resource_version, secret)
-        zone.load(secret, parse_ring(secret.data[STATE_ENTRY]) or ring)
+        zone.load(secret, secret.ring or ring)
 
 
-def _reported_keys(main: ZoneUnit) -> list[Any]:
-    """Return the keys in the status, which are the last trace of signing if both the Secret and the HostedZone are lost."""
-    provider = main.status.zone.provider if main.status.zone else None
-    return list((provider.data or {}).get("dnssec", {}).get("keys", ())) if provider else []
+def _newest_ring(secret: KeySecret | None, inputs: ZoneInputs) -> KeyRing | None:
+    """Return the state in the Secret or its copy in the HostedZone, whichever is newer, or None if neither is valid."""
+    stored = secret.ring if secret else None
+    published = inputs.published.ring if inputs.published else None
+    rings = [ring for ring in (stored, published) if ring is not None]
+    return max(rings, key=lambda ring: ring.revision, default=None)
+
+
+def _dnssec_applies(ring: KeyRing | None, inputs: ZoneInputs) -> bool:
+    """Return whether a zone is to be signed, or must stay signed because the parent may have a DS record."""
+    if inputs.was_signed:
+        return True
+    if ring is not None and ring.is_in_use:
+        return True
+    return inputs.policy is not None and inputs.policy.enabled
+
+
+def _require_first_use(zone: ZoneKeys, inputs: ZoneInputs) -> None:
+    """Check that a zone without a valid state never had keys. New ones would not match the parent's DS record."""
+    if zone.requested(ABANDON_ANNOTATION):
+        return
+    if inputs.was_signed or zone.secret is not None:
+        raise KeyUnavailableError(f"Secret {zone.secret_key} is missing or has no valid {STATE_ENTRY}. {RESTORE_HINT}")
+
+
+def _require_private_keys(zone: ZoneKeys) -> None:
+    if zone.missing:
+        ids = ", ".join(zone.missing)
+        raise KeyUnavailableError(f"Secret {zone.secret_key} has no usable private key for {ids}. {RESTORE_HINT}")
+
+
+def _effective_policy(zone: ZoneKeys, configured: DnssecPolicy) -> DnssecPolicy:
+    """Return the policy to follow. If it differs from the configured one in a surprising way, set `zone.problem`."""
+    policy = configured
+    if policy.nsec3 and len(zone.domain) > MAX_NSEC3_DOMAIN_CHARS:
+        policy = policy.model_copy(update={"nsec3": False})
+        zone.problem = "The domain is too long for NSEC3, so it uses NSEC. Unset dnssec.nsec3 in the ZoneClass."
+    if policy.enabled and not zone.is_abandoned:
+        return policy
+    # Removing the whole `dnssec` block must not change how the zone is signed or where its parent is.
+    if not policy.model_dump(exclude_defaults=True):
+        policy = zone.ring.policy
+    return policy.model_copy(update={"enabled": False})
+
+
+def _was_restored_after_unsigning(ring: KeyRing, inputs: ZoneInputs) -> bool:
+    """Return whether a ring offers DS records although the zone is published without signatures."""
+    is_published_unsigned = inputs.published is not None and not inputs.published.is_signed
+    return is_published_unsigned and bool(ring.offered)
+
+
+def _observe_ttls(ring: KeyRing, rollout: SignedRollout, inputs: ZoneInputs, now_s: int) -> KeyRing:
+    zone_ttl = ring.zone_ttl.observe(rollout.zone_ttl_s, now_s)
+    if inputs.published is not None:
+        zone_ttl = replace(zone_ttl, until_s=max(zone_ttl.until_s, inputs.published.unsigned_until_s))
+    return replace(ring, zone_ttl=zone_ttl, dnskey_ttl=ring.dnskey_ttl.observe(rollout.dnskey_ttl_s, now_s))
+
+
+def _propagation_delay_s(policy: DnssecPolicy, inputs: ZoneInputs) -> int:
+    assert inputs.header is not None, "a zone with a policy has a header"
+    if policy.propagation_delay is not None:
+        return policy.propagation_delay
+    if inputs.header.transfer.allow:  # A secondary that misses a NOTIFY catches up at its next refresh.
+        return PROPAGATION_DELAY_S + inputs.header.soa.refresh
+    return PROPAGATION_DELAY_S
+
+
+def _build_parent_request(zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPolicy) -> ParentRequest:
+    assert inputs.header is not None, "a zone with a policy has a header"
+    ring = zone.ring
+    ds: frozenset[str] | None = frozenset(ds_record(zone.domain, key) for key in ring.offered)
+    if policy.enabled and not ring.offered:  # The parent may have the DS record of imported keys, which must stay.
+        ds = None
+    has_unsettled_ksk = any(key.state is not KeyState.ACTIVE for key in ring.select(Role.KSK))
+    return ParentRequest(
+        ds=ds,
+        name_servers=frozenset(server.name for server in inputs.header.name_servers),
+        servers=tuple(map(parse_address_port, policy.parent_servers)),
+        resolvers=inputs.resolvers,
+        endpoints=inputs.endpoints,
+        interval_s=policy.parent_check_interval,
+        waiting=has_unsettled_ksk or not policy.enabled,
+        confirmed_absent=not policy.enabled and bool(zone.requested(NO_DS_ANNOTATION)),
+    )

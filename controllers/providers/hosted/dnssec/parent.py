@@ -1,39 +1,36 @@
-"""Background polling of the parent zone's DS records, and their maintenance if dns-api manages the parent."""
+"""Background polling of the DS records in each signed zone's parent."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Iterator
-from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 import dns.flags
 import dns.message
 import dns.name
 import dns.rcode
 
-from controllers.api.group import API_VERSION, DNSSEC_LABEL, RECORD_SETS
-from controllers.api.record_set import parse_record_set
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
 from controllers.probe.client import BoundedDnsClient, DnsClient
 from controllers.probe.delegation import DelegationResolver, system_resolvers
 from controllers.probe.round import Server
-from controllers.providers.hosted.dnssec.keys import secret_name
+from controllers.providers.hosted.dnssec.ds_record_set import (
+    ManagedParent,
+    changed_delegations,
+    find_managed_parent,
+    maintain_ds_record_set,
+)
 from controllers.providers.hosted.dnssec.rollover import ParentDS
-from controllers.providers.hosted.zoneunit.writer import owner_reference
-from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX, ControllerContext
+from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
 from controllers.runtime.controller import Channel, Controller, Requeue
 from kube.client import Client
-from kube.errors import KubeError, NotFound, RetryableError
 from kube.informer import Change
 from kube.objects import ObjectKey
 from zonemodel import rdtype
-from zonemodel.name import ancestors
-from zonemodel.records import RecordType, decode_rrset
-from zonemodel.records.rdata import parse_rdata
 
 TIMEOUT_S: Final = 3.0
 BUDGET_S: Final = 30.0
@@ -44,7 +41,18 @@ STEADY_FACTOR: Final = 10
 
 @dataclass(frozen=True, slots=True)
 class ParentRequest:
-    """What to check for a zone. `ds` is the desired DS set, or None to leave the parent unchanged."""
+    """What to check for a zone.
+
+    Attributes:
+        ds: The DS set that a managed parent should have, or None to leave the parent unchanged.
+        name_servers: The names of the zone's name servers.
+        servers: The parent's servers, if they are configured.
+        resolvers: The resolvers that find the parent's servers otherwise. Empty selects the system resolvers.
+        endpoints: Our live name servers, which answer for a hosted parent.
+        waiting: Whether a step of the key life cycle waits for the parent.
+        confirmed_absent: Whether the operator has confirmed that there is no DS record. This stands in for servers
+            that do not answer, but never overrides a DS record.
+    """
 
     ds: frozenset[str] | None
     name_servers: frozenset[str]
@@ -54,7 +62,9 @@ class ParentRequest:
     interval_s: int
     waiting: bool
     confirmed_absent: bool
-    """The operator's confirmation stands in for servers that do not answer, but never overrides a DS record."""
+
+    def has_same_parent(self, other: ParentRequest) -> bool:
+        return self.servers == other.servers and self.resolvers == other.resolvers
 
 
 @dataclass(slots=True)
@@ -66,6 +76,20 @@ class ParentCheck:
     note: str = ""
 
 
+class DsAnswer(NamedTuple):
+    """One server's DS records in uppercase presentation format. It is empty if the server denies that there are any."""
+
+    records: frozenset[str]
+    ttl_s: int
+
+
+class _ParentServers(NamedTuple):
+    """Servers that must answer, and servers whose answers count if they arrive."""
+
+    required: tuple[Server, ...]
+    optional: tuple[Server, ...] = ()
+
+
 class ParentMonitor:
     """A poller that publishes a zone's key on `checked` after each check of its parent."""
 
@@ -73,150 +97,128 @@ class ParentMonitor:
         self._client = client
         self._dns = dns_client
         self._context = context
-        self.checked: Channel[ObjectKey] = Channel()
+        self._units = context.informers.zone_units
         self._checks: dict[ObjectKey, ParentCheck] = {}
-        self.controller = Controller("hosted-parent-ds", self._check, workers=WORKERS, stop_grace_s=0)
+        self.checked: Channel[ObjectKey] = Channel()
+        self.controller = Controller("hosted-parent-ds", self.check, workers=WORKERS, stop_grace_s=0)
 
     def request(self, key: ObjectKey, request: ParentRequest) -> ParentCheck:
-        """Return the result for this request. A result for an earlier one is not evidence."""
-        if key not in self._checks or self._checks[key].request != request:
-            self._checks[key] = ParentCheck(request)
+        """Start polling, and return the result for this request. A result for an earlier one is not evidence."""
+        check = self._checks.get(key)
+        if check is None or check.request != request:
+            check = self._checks[key] = ParentCheck(request)
             self.controller.enqueue(key)
-        return self._checks[key]
+        return check
 
     def forget(self, key: ObjectKey) -> None:
         self._checks.pop(key, None)
 
     def zones_for_parent(self, change: Change[ZoneUnit]) -> Iterator[ObjectKey]:
         """Yield the zones whose NS or DS records changed in a parent's ZoneUnit."""
-        if self._checks and (unit := change.new or change.old):
-            old, new = (
-                {(item.name, item.type): item for item in _delegations(each)} for each in (change.old, change.new)
-            )
-            for name, _ in (key for key in old | new if old.get(key) != new.get(key)):
-                children = self._context.informers.zone_units.by_index(
-                    DOMAIN_INDEX, f"{name}.{unit.spec.zone.domain_name}"
-                )
-                yield from (child.key for child in children)
+        if not self._checks:
+            return
+        for domain in changed_delegations(change):
+            yield from (child.key for child in self._units.by_index(DOMAIN_INDEX, domain))
 
-    async def _check(self, key: ObjectKey) -> Requeue | None:
-        check, unit = self._checks.get(key), self._context.informers.zone_units.get(key)
+    async def check(self, key: ObjectKey) -> Requeue | None:
+        """Update a zone's DS RecordSet if its parent is managed, and then query the parent's servers."""
+        check, unit = self._checks.get(key), self._units.get(key)
         if check is None or unit is None:
             return None
         request, domain = check.request, unit.spec.zone.domain_name
-        parent, items = self._find_parent(domain)
-        try:
-            note = "" if request.ds is None else await self._maintain(unit, request, parent, items)
-        except RetryableError:
-            raise
-        except KubeError as error:
-            note = f"Cannot write the DS RecordSet in the parent Zone: {error.message[:512]}"
-        # Another tenant can create an enclosing Zone later. Its answers say nothing about the real parent.
-        if (
-            parent
-            and parent.meta.namespace != key.namespace
-            and parent.spec.zone.ref not in (unit.spec.zone.parent_refs or ())
-        ):
+        parent = find_managed_parent(self._units, domain)
+        note = ""
+        if request.ds is not None:
+            note = await maintain_ds_record_set(self._client, unit, parent, request.ds, request.name_servers)
+        if parent is not None and not parent.is_trusted_by(unit):
             parent = None
-        hosted = parent.status.zone if parent and parent.spec.provider == unit.spec.provider else None
-        found = await self.observe(domain, request, (hosted.name_servers or ()) if hosted else ())
+
+        found = await self.observe(domain, request, _hosted_name_servers(parent, unit))
         if isinstance(found, str):
-            check.found, check.note = None, f"{note} {found} Check resolvers or dnssec.parentServers in the ZoneClass."
+            check.found = None
+            note += f" {found} Check resolvers or dnssec.parentServers in the ZoneClass."
+        elif _is_ds_on_its_way(parent, found):
+            check.found = None
         else:
-            in_flight = parent is not None and RecordType.DS in items and not any(found.answers)
-            check.found, check.note = None if in_flight else found, note
+            check.found = found
+        check.note = note.strip()
         self.checked.publish(key)
-        return Requeue(request.interval_s * (STEADY_FACTOR if check.found and not request.waiting else 1))
 
-    def _find_parent(self, domain: str) -> tuple[ZoneUnit | None, dict[RecordType, UnitRecordSet]]:
-        """Return the closest enclosing zone and its NS and DS at `domain`. Of several, prefer one that delegates."""
-        units, found = self._context.informers.zone_units, []
-        for parent in next(filter(None, (units.by_index(DOMAIN_INDEX, name) for name in ancestors(domain))), ()):
-            name = domain.removesuffix(f".{parent.spec.zone.domain_name}")
-            items = [item for part in units.by_index(ZONE_INDEX, parent.key) for item in _delegations(part)]
-            if {item.name for item in items}.isdisjoint(ancestors(name)):  # Otherwise an unmanaged zone lies between.
-                found.append((parent, {item.type: item for item in items if item.name == name}))
-        return max(found, key=lambda each: (len(each[1]), each[0].key)) if found else (None, {})
-
-    async def _maintain(
-        self, unit: ZoneUnit, request: ParentRequest, parent: ZoneUnit | None, items: dict[RecordType, UnitRecordSet]
-    ) -> str:
-        """Write or delete the DS RecordSet. It is in the child's namespace, so the parent's grants apply to it."""
-        key = ObjectKey(unit.meta.namespace, f"ds-{secret_name(unit.meta.namespace, unit.spec.zone.domain_name)[:47]}")
-        cut, existing = items.get(RecordType.NS), items.get(RecordType.DS)
-        if existing is not None and existing.key != key:
-            return f"RecordSet {existing.key} declares the DS records. Edit it, or delete it to have them maintained."
-        ours = [name in request.name_servers for name in cut.ns.name_servers] if cut and cut.ns else []
-        # A DS record would break a delegation to servers that do not have the signed zone.
-        if not (parent and cut and request.ds and (any(ours) if existing else all(ours))):
-            with suppress(NotFound):
-                await self._client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
-            return (
-                f"To automate this, delegate to status.nameServers in Zone {parent.key}."
-                if parent and request.ds
-                else ""
-            )
-        metadata = {"labels": {DNSSEC_LABEL: "ds"}, "ownerReferences": [owner_reference(unit)], **key._asdict()}
-        spec = {
-            "zoneRef": parent.key._asdict(),
-            "provider": parent.spec.provider.dump(),
-            "name": cut.name,
-            "type": "DS",
-            "ttl": min(cut.ttl or 3600, 3600),
-            **decode_rrset(RecordType.DS, (parse_rdata(rdtype.DS, each) for each in request.ds)),
-        }
-        manifest = {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}
-        claim = parse_record_set(await self._client.apply(RECORD_SETS, manifest, manager="dns-api-dnssec", force=True))
-        if failure := next((each for each in claim.status.conditions if each.status == "False"), None):
-            return f"RecordSet {key} is not published in Zone {parent.key}: {failure.message[:512]}"
-        return f"RecordSet {key} does this automatically."
+        if check.found is None or request.waiting:
+            return Requeue(request.interval_s)
+        return Requeue(request.interval_s * STEADY_FACTOR)
 
     async def observe(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> ParentDS | str:
-        """Query the parent's servers, or return why that failed.
-
-        `own_names` are the name servers of a hosted parent, for which our endpoints can answer. All others must answer
-        themselves, because the hosted parent may be only an internal copy of a public zone.
-        """
-        own = request.endpoints if own_names else ()
-        client, started_s = BoundedDnsClient(self._dns, budget_s=BUDGET_S), self._context.wall_clock().timestamp()
-        required = servers = tuple(Server(str(each), (each,)) for each in request.servers)
-        if not servers:
-            resolver = DelegationResolver(client, request.resolvers or system_resolvers(), TIMEOUT_S)
-            zone, public = await resolver.discover_parent(domain)
-            if own and not self._context.informers.zone_units.by_index(DOMAIN_INDEX, zone):  # A private parent.
-                public = ()
-            required, servers = (
-                (*own, *(each for each in public if not own or each.name not in own_names)),
-                own + public,
-            )
-            client = BoundedDnsClient(self._dns, budget_s=BUDGET_S)  # Silent resolvers may have used up the budget.
-        addresses = list({address for server in servers for address in server.addresses})
-        replies = await asyncio.gather(
-            *(client.query(each, Question(domain, rdtype.DS), TIMEOUT_S) for each in addresses)
-        )
-        answers = {each: ds for each, reply in zip(addresses, replies, strict=True) if (ds := parse_ds(reply, domain))}
-        if request.confirmed_absent and not any(records for records, _ in answers.values()):
+        """Query the parent's servers, or return why that failed. `own_names` are the name servers of a hosted parent."""
+        started_s = self._context.wall_clock().timestamp()
+        servers = await self._find_servers(domain, request, own_names)
+        answers = await self._query(domain, (*servers.required, *servers.optional))
+        has_records = any(answer.records for answer in answers.values())
+        if request.confirmed_absent and not has_records:
             return ParentDS(domain, frozenset({frozenset()}), 0, started_s)
-        if silent := [server.name for server in required if answers.keys().isdisjoint(server.addresses)]:
-            return f"The parent's name server {silent[0]} gave no authoritative answer."
+        for server in servers.required:
+            if answers.keys().isdisjoint(server.addresses):
+                return f"The parent's name server {server.name} gave no authoritative answer."
         if not answers:
             return "Cannot find the parent's name servers."
-        sets, ttls_s = zip(*answers.values(), strict=True)
-        return ParentDS(domain, frozenset(sets), max(ttls_s), started_s)
+        ds_sets = frozenset(answer.records for answer in answers.values())
+        return ParentDS(domain, ds_sets, max(answer.ttl_s for answer in answers.values()), started_s)
+
+    async def _find_servers(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> _ParentServers:
+        if request.servers:
+            return _ParentServers(tuple(Server(str(each), (each,)) for each in request.servers))
+        client = BoundedDnsClient(self._dns, budget_s=BUDGET_S)
+        resolver = DelegationResolver(client, request.resolvers or system_resolvers(), TIMEOUT_S)
+        public_parent, public = await resolver.discover_parent(domain)
+        can_query_hosted_parent = bool(own_names and request.endpoints)
+        if not can_query_hosted_parent:
+            return _ParentServers(public)
+        if not self._units.by_index(DOMAIN_INDEX, public_parent):  # The hosted parent is private.
+            return _ParentServers(request.endpoints)
+        # Our endpoints answer for our own public names, which the manager often cannot reach. All other servers must
+        # answer themselves, because the hosted parent may be only an internal copy of a public zone.
+        others = tuple(server for server in public if server.name not in own_names)
+        return _ParentServers((*request.endpoints, *others), optional=public)
+
+    async def _query(self, domain: str, servers: Collection[Server]) -> dict[Address, DsAnswer]:
+        """Return the authoritative answers by address."""
+        client = BoundedDnsClient(self._dns, budget_s=BUDGET_S)
+        addresses = list({address for server in servers for address in server.addresses})
+        question = Question(domain, rdtype.DS)
+        replies = await asyncio.gather(*(client.query(address, question, TIMEOUT_S) for address in addresses))
+        answers = {}
+        for address, reply in zip(addresses, replies, strict=True):
+            answer = parse_ds(reply, domain)
+            if answer is not None:
+                answers[address] = answer
+        return answers
 
 
-def _delegations(unit: ZoneUnit | None) -> list[UnitRecordSet]:
-    items = unit.spec.record_sets if unit else ()
-    return [item for item in items if item.type in ("NS", "DS") and not item.deletion_requested]
+def _hosted_name_servers(parent: ManagedParent | None, child: ZoneUnit) -> Collection[str]:
+    """Return the name servers of a parent that the same servers host as the child."""
+    if parent is None or parent.unit.spec.provider != child.spec.provider:
+        return ()
+    status = parent.unit.status.zone
+    return (status.name_servers or ()) if status else ()
 
 
-def parse_ds(reply: object, domain: str) -> tuple[frozenset[str], int] | None:
-    """Return the DS set and its TTL, or None unless the reply is an authoritative answer from a parent zone."""
+def _is_ds_on_its_way(parent: ManagedParent | None, found: ParentDS) -> bool:
+    """Return whether a managed parent declares a DS record that its servers do not have yet, but can at any moment."""
+    return parent is not None and parent.ds is not None and not found.has_records
+
+
+def parse_ds(reply: object, domain: str) -> DsAnswer | None:
+    """Return the DS set in a reply, or None unless the reply is an authoritative answer from a parent zone."""
     if not isinstance(reply, dns.message.Message) or not reply.flags & dns.flags.AA:
         return None
     name = dns.name.from_text(domain)
     for rrset in reply.answer:
-        if (rrset.name, rrset.rdtype) == (name, rdtype.DS):
-            return frozenset(each.to_text(chunksize=0).upper() for each in rrset), rrset.ttl
-    from_parent = any(each.rdtype == rdtype.SOA and name.parent().is_subdomain(each.name) for each in reply.authority)
-    return (frozenset(), 0) if from_parent and reply.rcode() in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN) else None
+        if rrset.name == name and rrset.rdtype == rdtype.DS:
+            return DsAnswer(frozenset(each.to_text(chunksize=0).upper() for each in rrset), rrset.ttl)
+    if reply.rcode() not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
+        return None
+    # A server that has only the child also denies the DS set, but with the child's SOA (RFC 4035 section 3.1.4.1).
+    for rrset in reply.authority:
+        if rrset.rdtype == rdtype.SOA and name.parent().is_subdomain(rrset.name):
+            return DsAnswer(frozenset(), 0)
+    return None

@@ -1,53 +1,43 @@
-"""Incremental zone signing (RFC 4035 section 2) with an NSEC or NSEC3 chain (RFC 5155, RFC 9276)."""
+"""Incremental zone signing (RFC 4035 section 2). Names in this module are relative to the zone."""
 
 from __future__ import annotations
 
 import asyncio
-import hashlib
-import struct
-from base64 import b32hexdecode, b32hexencode, b64encode
-from bisect import bisect_left, insort
+from base64 import b64encode
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
-from functools import lru_cache
+from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from dns.dnssecalgs.base import GenericPrivateKey
-from dns.rdatatype import RdataType
-from dns.rdtypes.util import Bitmap
 
-from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
+from controllers.providers.hosted.dnssec.denial import NSEC3_PARAMETERS, Nsec3Chain, NsecChain
+from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record
+from controllers.providers.hosted.dnssec.rrsig import Rdatas, Records, SignatureFields, SigningKey, Validity
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import DerivedEntries, RecordKey, SnapshotEntries, changed_keys
 from zonemodel.hosted_zone import SIGNER_TYPES
 from zonemodel.model import encode_canonical
 from zonemodel.name import APEX, OwnerName, WireName, ancestors, owner_fqdn, to_wire
-from zonemodel.rdtype import CDNSKEY, CDS, DNSKEY, DS, NS, NSEC, NSEC3, NSEC3PARAM, RRSIG, SOA
+from zonemodel.rdtype import CDNSKEY, CDS, DNSKEY, DS, NS, NSEC3PARAM, RRSIG, SOA
 from zonemodel.records import encode_bodies
-from zonemodel.records.rdata import canonical_rdata, parse_rdata
+from zonemodel.records.rdata import parse_rdata
 from zonemodel.rrset import RRset
 from zonemodel.snapshot import Snapshot, apex_soa, name_server_addresses, page_index, rrsets
 
-KEY_TYPES: Final = (DNSKEY, CDS, CDNSKEY)
 MAX_DNSKEY_TTL_S: Final = 3600
 CLOCK_SKEW_S: Final = 3600
+"""Signatures start this long before they are made, for validators whose clocks are behind."""
 REFRESH_BATCHES: Final = 64
 MAX_INLINE_CHANGES: Final = 100
-_NSEC3_PARAMETERS: Final = b"\x01\x00\x00\x00\x00"
-"""SHA-1 without opt-out, extra iterations or salt (RFC 9276 section 3.1)."""
-_LOWERCASED_TYPES: Final = frozenset({2, 5, 6, 7, 8, 9, 12, 14, 15, 17, 18, 21, 26, 33, 35, 36, 39})
-"""Types whose embedded names are signed in lowercase (RFC 4034 section 6.2)."""
-_TYPES: Final = {each.code: each for each in SIGNER_TYPES.values()}
-
-Rdatas = tuple[bytes, ...]
+_DELETION_REQUEST: Final = {CDS: {parse_rdata(DS, "0 0 0 00")}, CDNSKEY: {parse_rdata(DNSKEY, "0 3 0 AA==")}}
+"""Asks the parent to delete the DS set (RFC 8078 section 4)."""
+_GENERATED_TYPES: Final = {each.code: each for each in SIGNER_TYPES.values()}
 
 
-@dataclass(frozen=True, slots=True)
-class SigningKey:
-    algorithm: int
-    tag: int
-    private: GenericPrivateKey = field(compare=False, repr=False)
+def is_key_rrset(name: str, rdtype: int) -> bool:
+    """Return whether an RRset is generated from the zone's keys, and therefore signed by the KSKs."""
+    return name == APEX and rdtype in (DNSKEY, CDS, CDNSKEY)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,20 +51,44 @@ class SigningConfig:
 
     @classmethod
     def build(cls, domain: str, ring: KeyRing, private: Mapping[str, GenericPrivateKey]) -> SigningConfig:
-        ksks, zsks = (
-            tuple(SigningKey(key.algorithm, key.tag, private[key.entry]) for key in keys)
-            for keys in (ring.select(Role.KSK), ring.select(Role.ZSK, KeyState.ACTIVE))
+        """`private` must have the private key of every KSK and Active ZSK, by its entry in the Secret."""
+
+        def signing_key(key: Key) -> SigningKey:
+            return SigningKey(to_wire(domain), key.algorithm, key.tag, private[key.entry])
+
+        return cls(
+            ksks=tuple(map(signing_key, ring.select(Role.KSK))),
+            zsks=tuple(map(signing_key, ring.select(Role.ZSK, KeyState.ACTIVE))),
+            apex=_apex_rdatas(domain, ring),
+            validity_s=ring.policy.signature_validity,
         )
-        apex = {
-            DNSKEY: {key.record.to_wire() for key in ring.keys},
-            CDNSKEY: {key.record.to_wire() for key in ring.offered},
-            CDS: {parse_rdata(DS, ds_record(domain, key)) for key in ring.offered},
-            NSEC3PARAM: {_NSEC3_PARAMETERS} if ring.policy.nsec3 else set(),
-        }
-        if not ring.policy.enabled:  # Ask the parent to delete the DS set (RFC 8078 section 4).
-            apex |= {CDS: {bytes(5)}, CDNSKEY: {b"\x00\x00\x03\x00\x00"}}
-        records = {code: tuple(sorted(each)) for code, each in apex.items() if each}
-        return cls(ksks, zsks, records, ring.policy.signature_validity)
+
+    def new_validity(self, now_s: int) -> Validity:
+        """Return the longest period for a signature that is made now."""
+        return Validity(now_s - CLOCK_SKEW_S, now_s + self.validity_s)
+
+    def refresh_s(self, expiration_s: int) -> int:
+        """Return the Unix time at which to replace a signature. The remaining half covers an outage of the manager."""
+        return expiration_s - self.validity_s // 2
+
+    def can_keep(self, signature: SignatureFields, now_s: int) -> bool:
+        """Return whether the period of an existing signature is still suitable."""
+        if now_s >= self.refresh_s(signature.expiration_s):
+            return False
+        # A longer signature was made before signatureValidity was lowered.
+        return signature.expiration_s <= self.new_validity(now_s).expiration_s + CLOCK_SKEW_S
+
+
+def _apex_rdatas(domain: str, ring: KeyRing) -> dict[int, Rdatas]:
+    rdatas = {DNSKEY: {key.record.to_wire() for key in ring.keys}}
+    if ring.offered:
+        rdatas[CDNSKEY] = {key.record.to_wire() for key in ring.offered}
+        rdatas[CDS] = {parse_rdata(DS, ds_record(domain, key)) for key in ring.offered}
+    if not ring.policy.enabled:
+        rdatas.update(_DELETION_REQUEST)
+    if ring.policy.nsec3:
+        rdatas[NSEC3PARAM] = {NSEC3_PARAMETERS}
+    return {rdtype: tuple(sorted(each)) for rdtype, each in rdatas.items()}
 
 
 class WireEntry(NamedTuple):
@@ -84,9 +98,34 @@ class WireEntry(NamedTuple):
     json: bytes
 
 
-class _Records(NamedTuple):
-    ttl_s: int
-    rdatas: Rdatas
+class _SignatureStore:
+    """The signatures at each name, indexed by the first expiration among them."""
+
+    def __init__(self) -> None:
+        self._by_name: dict[str, Rdatas] = {}
+        self.names_by_expiration: defaultdict[int, set[str]] = defaultdict(set)
+
+    def get(self, name: str) -> Rdatas:
+        return self._by_name.get(name, ())
+
+    def replace(self, name: str, signatures: Rdatas) -> None:
+        old = self._by_name.pop(name, ())
+        if old:
+            old_expiration_s = _first_expiration_s(old)
+            self.names_by_expiration[old_expiration_s].remove(name)
+            if not self.names_by_expiration[old_expiration_s]:
+                del self.names_by_expiration[old_expiration_s]
+        if signatures:
+            self._by_name[name] = signatures
+            self.names_by_expiration[_first_expiration_s(signatures)].add(name)
+
+
+def _first_expiration_s(signatures: Rdatas) -> int:
+    return min(SignatureFields.parse(each).expiration_s for each in signatures)
+
+
+_PreviousZone = Mapping[tuple[WireName, int], Records]
+"""The RRsets of an earlier signed form of the zone, by owner and type."""
 
 
 class ZoneSigner:
@@ -96,219 +135,233 @@ class ZoneSigner:
     """
 
     def __init__(self, header: ZoneHeader, config: SigningConfig, previous: Iterable[RRset] = ()) -> None:
-        self.header, self.config = header, config
+        self.header = header
+        self.config = config
         self.dnskey_ttl_s = min(header.soa.ttl, MAX_DNSKEY_TTL_S)
         self._previous = previous
-        self._origin = to_wire(header.domain_name)
-        self._denial = NSEC3 if NSEC3PARAM in config.apex else NSEC
-        bare = self._snapshot(0)
-        self._defaults = {(name, kind.code): each for (name, kind), each in name_server_addresses(bare).items()}
-        self._defaults |= {(APEX, each.rdtype): each for each in rrsets(bare) if each.rdtype in (SOA, NS)}
-        self._source: SnapshotEntries = {}
-        self._output: SnapshotEntries = {}
-        self._nodes: dict[str, dict[int, _Records]] = {}
-        self._signatures: dict[str, Rdatas] = {}
-        self._expirations: defaultdict[int, set[str]] = defaultdict(set)
-        self._ttls: Counter[int] = Counter()
-        self._authoritative: set[str] = set()
-        self._references: Counter[str] = Counter()  # An empty non-terminal has one for each name below it.
-        self._chain: list[tuple[str, str]] = []  # Sort key and name.
-        self._dirty: defaultdict[str, set[int]] = defaultdict(set)
-        self._updates: dict[RecordKey, Any] = {}
+        self._header_records = _header_records(header)
+        chain_type = Nsec3Chain if NSEC3PARAM in config.apex else NsecChain
+        self._chain = chain_type(header.domain_name, self._authoritative_types)
+
+        # The input and the result of the last update.
+        self._unsigned: SnapshotEntries = {}
+        self._signed: SnapshotEntries = {}
+        self._nodes: dict[str, dict[int, Records]] = {}
+        self._signatures = _SignatureStore()
+        self._ttl_counts: Counter[int] = Counter()
+
+        # The work of the update in progress. None deletes an entry.
+        self._changed_types: defaultdict[str, set[int]] = defaultdict(set)
+        self._changed_entries: dict[RecordKey, Any] = {}
 
     @property
     def expiration_s(self) -> int:
         """The Unix time at which the first signature expires."""
-        return min(self._expirations, default=0)
+        return min(self._signatures.names_by_expiration, default=0)
 
     @property
     def refresh_s(self) -> int:
-        return self.expiration_s - self.config.validity_s // 2
+        """The Unix time from which `update` replaces signatures even if no record changes."""
+        return self.config.refresh_s(self.expiration_s)
 
     @property
     def max_ttl_s(self) -> int:
         """How long a validator can cache any record of the zone."""
-        return min(max(+self._ttls), self.config.validity_s)
+        highest_s = max(ttl_s for ttl_s, count in self._ttl_counts.items() if count)
+        return min(highest_s, self.config.validity_s)
 
     def rrsets(self) -> Iterable[RRset]:
+        """Yield the signed zone, as the `previous` argument of another signer."""
         for name, node in self._nodes.items():
             owner = self._wire_name(name)
-            yield from (RRset(owner, code, *records) for code, records in node.items())
-            yield RRset(owner, RRSIG, 0, self._signatures.get(name, ()))
+            for rdtype, records in node.items():
+                yield RRset(owner, rdtype, records.ttl_s, records.rdatas)
+            yield RRset(owner, RRSIG, 0, self._signatures.get(name))
 
     def sign_soa(self, serial: int, now_s: int) -> list[str]:
-        soa = apex_soa(self._snapshot(serial))
-        records, expiration_s = _Records(soa.ttl_s, soa.rdatas), now_s + self.config.validity_s
-        return [
-            b64encode(self._sign(key, APEX, SOA, records, now_s, expiration_s)).decode() for key in self.config.zsks
-        ]
+        """Return the base64 RRSIG rdata of the SOA record with `serial`."""
+        soa = apex_soa(_empty_snapshot(self.header, serial))
+        records = Records(soa.ttl_s, soa.rdatas)
+        validity = self.config.new_validity(now_s)
+        signatures = (key.sign(self.header.domain_name, SOA, records, validity) for key in self.config.zsks)
+        return [b64encode(each).decode() for each in signatures]
 
     async def sign(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Call `update`, in a thread if it may take long."""
-        if now_s >= self.refresh_s or len(changed_keys(self._source, entries)) > MAX_INLINE_CHANGES:
-            return await asyncio.to_thread(self.update, entries, now_s)
-        return self.update(entries, now_s)
+        is_small_edit = now_s < self.refresh_s and len(changed_keys(self._unsigned, entries)) <= MAX_INLINE_CHANGES
+        if is_small_edit:
+            return self.update(entries, now_s)
+        return await asyncio.to_thread(self.update, entries, now_s)
 
     def update(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Return `entries` plus a WireEntry for each generated record set, except the SOA's signatures."""
         if not self._nodes:
-            for (name, code), rrset in self._defaults.items():
-                self._put(name, code, _Records(rrset.ttl_s, rrset.rdatas))
-            for code, rdatas in self.config.apex.items():
-                self._generate(APEX, code, _Records(self.dnskey_ttl_s, rdatas))
-        for key in changed_keys(self._source, entries):
-            if key.name != APEX or key.type.code not in KEY_TYPES:
-                entry = self._updates[key] = entries.get(key)
-                default = self._defaults.get((key.name, key.type.code))
-                records = _Records(default.ttl_s, default.rdatas) if default else None
-                self._put(
-                    key.name,
-                    key.type.code,
-                    _Records(entry.record.ttl, encode_bodies(entry.record)) if entry else records,
-                )
-        self._source = entries
+            self._load_header_and_keys()
+        self._load_changes(entries)
+        self._mark_names_below_changed_delegations()
         self._update_chain()
-        previous = {(each.owner, each.rdtype): _Records(each.ttl_s, each.rdatas) for each in self._previous}
-        due = (names for each, names in self._expirations.items() if each <= now_s + self.config.validity_s // 2)
-        for name in set(self._dirty).union(*due):
-            self._sign_name(name, self._reusable(name, previous), now_s)
-        if self._updates:
-            present = {key: entry for key, entry in self._updates.items() if entry is not None}
-            self._output = DerivedEntries(self._output, set(self._updates), present)
-        self._previous, self._updates = (), {}
-        self._dirty.clear()
-        return self._output
+        previous = {(each.owner, each.rdtype): Records(each.ttl_s, each.rdatas) for each in self._previous}
+        for name in self._names_to_refresh(now_s).union(self._changed_types):
+            self._sign_name(name, self._signatures_of_unchanged_rrsets(name, previous), now_s)
+        return self._finish_update()
 
-    def _put(self, name: str, code: int, records: _Records | None) -> bool:
-        """Set or delete an RRset, and return whether it changed."""
-        node = self._nodes.setdefault(name, {})
-        if old := node.pop(code, None):
-            self._ttls[old.ttl_s] -= 1
-        if records:
-            node[code] = records
-            self._ttls[records.ttl_s] += 1
-        elif not node:
-            del self._nodes[name]
-        if old != records:
-            self._dirty[name].add(code)
-        return old != records
+    def _load_header_and_keys(self) -> None:
+        for (name, rdtype), records in self._header_records.items():
+            self._set_rrset(name, rdtype, records)
+        for rdtype, rdatas in self.config.apex.items():
+            self._set_generated_rrset(APEX, rdtype, Records(self.dnskey_ttl_s, rdatas))
 
-    def _generate(self, name: str, code: int, records: _Records | None) -> None:
-        if code == RRSIG or self._put(name, code, records):
-            key = RecordKey(name, _TYPES[code])
-            self._updates[key] = None
-            if records:
-                wire = [b64encode(each).decode() for each in records.rdatas]
-                line = {"name": name, "type": str(key.type), "ttl": records.ttl_s, "wire": wire}
-                self._updates[key] = WireEntry(key, encode_canonical(line))
+    def _load_changes(self, entries: SnapshotEntries) -> None:
+        for key in changed_keys(self._unsigned, entries):
+            name, rdtype = key.name, key.type.code
+            if is_key_rrset(name, rdtype):  # Published before the zone was signed. The generated RRset replaces it.
+                continue
+            entry = entries.get(key)
+            self._changed_entries[key] = entry
+            if entry is None:  # It may have overridden the address of a name server.
+                self._set_rrset(name, rdtype, self._header_records.get((name, rdtype)))
+            else:
+                self._set_rrset(name, rdtype, Records(entry.record.ttl, encode_bodies(entry.record)))
+        self._unsigned = entries
 
-    def _visible_types(self, name: str) -> set[int]:
-        """Return the data types at a name, without those that a delegation hides."""
-        if "." in name and any(NS in self._nodes.get(each, ()) for each in ancestors(name)):
-            return set()
-        types = self._nodes.get(name, {}).keys() - {self._denial}
-        return types & {NS, DS} if NS in types and name != APEX else types
+    def _mark_names_below_changed_delegations(self) -> None:
+        """A new delegation hides the names below it, and a removed one reveals them."""
+        cuts = {name for name, types in self._changed_types.items() if NS in types} - {APEX}
+        if not cuts:
+            return
+        for name in self._nodes:
+            if not cuts.isdisjoint(ancestors(name)):
+                self._changed_types.setdefault(name, set())
 
     def _update_chain(self) -> None:
-        if cuts := {name for name, codes in self._dirty.items() if NS in codes and name != APEX}:
-            for name in self._nodes:
-                if "." in name and not cuts.isdisjoint(ancestors(name)):
-                    self._dirty.setdefault(name, set())
-        touched = set(self._dirty)
-        for name in self._dirty:
-            if step := bool(self._visible_types(name)) - (name in self._authoritative):
-                self._authoritative ^= {name}
-                for each in (name, *ancestors(name)) if self._denial == NSEC3 else (name,):
-                    self._references[each] += step
-                    touched.add(each)
-        chain, links = self._chain, sorted((self._sort_key(name), name) for name in touched)
-        for link in links:
-            index = bisect_left(chain, link)
-            if chain[index : index + 1] == [link]:
-                del chain[index]
-            if self._references[link[1]]:
-                insort(chain, link)
-            else:
-                del self._references[link[1]]
-                self._generate(link[self._denial == NSEC], self._denial, None)
-        for index in {(bisect_left(chain, link) - offset) % len(chain) for link in links for offset in (0, 1)}:
-            self._link(*chain[index], *chain[(index + 1) % len(chain)])
+        ttl_s = min(self.header.soa.ttl, self.header.soa.minimum)  # RFC 9077
+        for name, rdata in self._chain.update(self._changed_types).items():
+            records = None if rdata is None else Records(ttl_s, (rdata,))
+            self._set_generated_rrset(name, self._chain.rdtype, records)
 
-    def _link(self, sort_key: str, name: str, next_key: str, next_name: str) -> None:
-        types = frozenset(self._visible_types(name))
-        if self._denial == NSEC:
-            rdata = self._wire_name(next_name) + _bitmap(types | {RRSIG, NSEC})
+    def _names_to_refresh(self, now_s: int) -> set[str]:
+        due: set[str] = set()
+        for expiration_s, names in self._signatures.names_by_expiration.items():
+            if now_s >= self.config.refresh_s(expiration_s):
+                due |= names
+        return due
+
+    def _signatures_of_unchanged_rrsets(self, name: str, previous: _PreviousZone) -> list[bytes]:
+        if previous:
+            owner = self._wire_name(name)
+            signatures = previous.get((owner, RRSIG), Records(0, ())).rdatas
+            node = self._nodes.get(name, {})
+            changed = {rdtype for rdtype, records in node.items() if previous.get((owner, rdtype)) != records}
         else:
-            bitmap = _bitmap(types | {RRSIG} if types - {NS} else types)
-            name, rdata = sort_key, _NSEC3_PARAMETERS + b"\x14" + b32hexdecode(next_key.upper()) + bitmap
-        soa = self.header.soa
-        self._generate(name, self._denial, _Records(min(soa.ttl, soa.minimum), (rdata,)))  # RFC 9077
+            signatures = self._signatures.get(name)
+            changed = self._changed_types.get(name, set())
+        return [each for each in signatures if SignatureFields.parse(each).type_covered not in changed]
 
-    def _sort_key(self, name: str) -> str:
-        if self._denial == NSEC3:
-            return b32hexencode(hashlib.sha1(self._wire_name(name), usedforsecurity=False).digest()).decode().lower()
-        return "" if name == APEX else "\0".join(reversed(name.split(".")))
-
-    def _reusable(self, name: str, previous: Mapping[Any, _Records]) -> list[bytes]:
-        """Return the existing signatures of a name's unchanged RRsets."""
-        signatures, changed = self._signatures.get(name, ()), self._dirty[name]
-        if previous and (found := previous.get((owner := self._wire_name(name), RRSIG))):
-            signatures = found.rdatas
-            changed = {code for code, records in self._nodes[name].items() if previous.get((owner, code)) != records}
-        return [each for each in signatures if int.from_bytes(each[:2]) not in changed]
-
-    def _sign_name(self, name: str, reusable: Iterable[bytes], now_s: int) -> None:
-        config, node = self.config, self._nodes.get(name, {})
-        valid = {
-            struct.unpack_from("!HB13xH", each): each
-            for each in reusable
-            if config.validity_s // 2 < _expiration_s(each) - now_s <= config.validity_s + CLOCK_SKEW_S
-        }
-        # Expirations are spread over the last quarter of the validity. A batch follows page boundaries, to rewrite few.
-        step_s = config.validity_s / 4 / REFRESH_BATCHES
-        expiration_s = int(((now_s + config.validity_s) // step_s - page_index(name, REFRESH_BATCHES)) * step_s)
-        codes = self._visible_types(name) - {SOA if name == APEX else NS} | node.keys() & {self._denial}
-        signatures = sorted(
-            valid.get((code, key.algorithm, key.tag)) or self._sign(key, name, code, node[code], now_s, expiration_s)
-            for code in codes
-            for key in (config.ksks if name == APEX and code in KEY_TYPES else config.zsks)
-        )
-        if old := self._signatures.pop(name, ()):
-            self._expirations[first_s := min(map(_expiration_s, old))].remove(name)
-            if not self._expirations[first_s]:
-                del self._expirations[first_s]
-        if signatures:
-            self._signatures[name] = tuple(signatures)
-            self._expirations[min(map(_expiration_s, signatures))].add(name)
-        # Name servers give each signature the TTL of the RRset that it covers.
-        self._generate(name, RRSIG, _Records(0, tuple(signatures)) if signatures else None)
-
-    def _sign(self, key: SigningKey, name: str, code: int, records: _Records, now_s: int, expiration_s: int) -> bytes:
-        """Build RRSIG rdata (RFC 4034 section 3.1.8.1). `dns.dnssec.sign` would have to parse every record first."""
+    def _sign_name(self, name: str, existing: Iterable[bytes], now_s: int) -> None:
+        """Give each RRset at a name one signature per key, taken from `existing` if possible."""
+        reusable = {}
+        for signature in existing:
+            fields = SignatureFields.parse(signature)
+            if self.config.can_keep(fields, now_s):
+                reusable[fields.type_covered, fields.algorithm, fields.key_tag] = signature
         fqdn = owner_fqdn(OwnerName(name), self.header.domain_name)
-        labels = fqdn.count(".") + (not fqdn.startswith("*."))
-        times = expiration_s, now_s - CLOCK_SKEW_S
-        head = struct.pack("!HBBIIIH", code, key.algorithm, labels, records.ttl_s, *times, key.tag) + self._origin
-        rdatas: Iterable[bytes] = records.rdatas
-        if code in _LOWERCASED_TYPES:
-            rdatas = sorted({each if each == each.lower() else canonical_rdata(code, each) for each in rdatas})
-        prefix = to_wire(fqdn) + struct.pack("!HHI", code, 1, records.ttl_s)
-        data = b"".join([prefix + len(each).to_bytes(2) + each for each in rdatas])
-        return head + key.private.sign(head + data, deterministic=False)
+        validity = self._staggered_validity(name, now_s)
+        signatures = []
+        for rdtype in self._types_to_sign(name):
+            keys = self.config.ksks if is_key_rrset(name, rdtype) else self.config.zsks
+            for key in keys:
+                reused = reusable.get((rdtype, key.algorithm, key.tag))
+                signatures.append(reused or key.sign(fqdn, rdtype, self._nodes[name][rdtype], validity))
+        rdatas = tuple(sorted(signatures))
+        self._signatures.replace(name, rdatas)
+        # Name servers give each signature the TTL of the RRset that it covers.
+        self._emit(name, RRSIG, Records(0, rdatas) if rdatas else None)
+
+    def _staggered_validity(self, name: str, now_s: int) -> Validity:
+        """Spread expirations over the last quarter of the validity, so that a zone is refreshed in small batches."""
+        longest = self.config.new_validity(now_s)
+        batch_interval_s = self.config.validity_s / 4 / REFRESH_BATCHES
+        last_batch = longest.expiration_s // batch_interval_s
+        # Batches follow the boundaries of snapshot pages, so each rewrites only a few pages.
+        batch = last_batch - page_index(name, REFRESH_BATCHES)
+        return Validity(longest.inception_s, int(batch * batch_interval_s))
+
+    def _types_to_sign(self, name: str) -> set[int]:
+        types = self._authoritative_types(name)
+        if name == APEX:
+            types.discard(SOA)  # It changes with the serial, so `sign_soa` signs it.
+        else:
+            types.discard(NS)  # The NS RRset of a delegation belongs to the child (RFC 4035 section 2.2).
+        if self._chain.rdtype in self._nodes.get(name, ()):
+            types.add(self._chain.rdtype)
+        return types
+
+    def _authoritative_types(self, name: str) -> set[int]:
+        """Return the types at a name, without its denial record and without those that a delegation hides."""
+        for ancestor in ancestors(name):
+            if NS in self._nodes.get(ancestor, ()):
+                return set()
+        types = self._nodes.get(name, {}).keys() - {self._chain.rdtype}
+        is_delegation = NS in types and name != APEX
+        return types & {NS, DS} if is_delegation else types
+
+    def _finish_update(self) -> SnapshotEntries:
+        if self._changed_entries:
+            present = {key: entry for key, entry in self._changed_entries.items() if entry is not None}
+            self._signed = DerivedEntries(self._signed, set(self._changed_entries), present)
+        self._previous = ()
+        self._changed_entries = {}
+        self._changed_types.clear()
+        return self._signed
+
+    def _set_rrset(self, name: str, rdtype: int, records: Records | None) -> bool:
+        """Set or delete an RRset, and return whether it changed."""
+        node = self._nodes.get(name, {})
+        old = node.get(rdtype)
+        if old == records:
+            return False
+        if old is not None:
+            self._ttl_counts[old.ttl_s] -= 1
+            del node[rdtype]
+        if records is not None:
+            self._ttl_counts[records.ttl_s] += 1
+            node[rdtype] = records
+        if node:
+            self._nodes[name] = node
+        else:
+            del self._nodes[name]
+        self._changed_types[name].add(rdtype)
+        return True
+
+    def _set_generated_rrset(self, name: str, rdtype: int, records: Records | None) -> None:
+        if self._set_rrset(name, rdtype, records):
+            self._emit(name, rdtype, records)
+
+    def _emit(self, name: str, rdtype: int, records: Records | None) -> None:
+        """Put a generated RRset into the result, or delete it from there."""
+        key = RecordKey(name, _GENERATED_TYPES[rdtype])
+        if records is None:
+            self._changed_entries[key] = None
+            return
+        wire = [b64encode(each).decode() for each in records.rdatas]
+        line = {"name": name, "type": str(key.type), "ttl": records.ttl_s, "wire": wire}
+        self._changed_entries[key] = WireEntry(key, encode_canonical(line))
 
     def _wire_name(self, name: str) -> WireName:
         return to_wire(owner_fqdn(OwnerName(name), self.header.domain_name))
 
-    def _snapshot(self, serial: int) -> Snapshot:
-        header = self.header
-        return Snapshot(header.domain_name, serial, header.soa, header.name_servers, header.transfer, "", {})
+
+def _empty_snapshot(header: ZoneHeader, serial: int) -> Snapshot:
+    return Snapshot(header.domain_name, serial, header.soa, header.name_servers, header.transfer, "", {})
 
 
-def _expiration_s(signature: bytes) -> int:
-    return int.from_bytes(signature[8:12])
-
-
-@lru_cache(maxsize=256)
-def _bitmap(types: frozenset[int]) -> bytes:
-    windows = Bitmap.from_rdtypes([RdataType.make(code) for code in types]).windows
-    return b"".join(bytes((number, len(bits))) + bits for number, bits in windows)
+def _header_records(header: ZoneHeader) -> dict[tuple[str, int], Records]:
+    """Return the RRsets that name servers derive from the header, by name and type: SOA, NS and their addresses."""
+    snapshot = _empty_snapshot(header, serial=0)
+    found = {}
+    for (name, record_type), rrset in name_server_addresses(snapshot).items():
+        found[name, record_type.code] = Records(rrset.ttl_s, rrset.rdatas)
+    for rrset in rrsets(snapshot):
+        if rrset.rdtype in (SOA, NS):
+            found[APEX, rrset.rdtype] = Records(rrset.ttl_s, rrset.rdatas)
+    return found

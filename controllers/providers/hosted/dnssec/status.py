@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Annotated
 
 from pydantic import Field
 
-from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
+from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.rollover import end_of_life_s
 from kube.timestamp import format_time
 from zonemodel.model import Model
@@ -53,57 +54,78 @@ class DnssecStatus(Model):
     secret: Annotated[str, Field(description="Namespace and name of the Secret that holds the keys.")]
 
 
-def build_status(domain: str, ring: KeyRing, secret: str, expiration_s: int, note: str, problem: str) -> DnssecStatus:
-    """Describe a key ring. `note` is about the parent zone, and a `problem` replaces the next action."""
-    phase, action, due_s = (Phase.ERROR, problem, None) if problem else _next_action(ring, note.strip())
-    keys = (
-        KeyStatus(
-            tag=key.tag,
-            role=key.role,
-            algorithm=key.record.algorithm.name,
-            state=key.state,
-            created=_format(key.created_s),
-        )
-        for key in ring.keys
-    )
+@dataclass(frozen=True, slots=True)
+class NextAction:
+    """A phase, what happens next, and the earliest Unix time of that."""
+
+    phase: Phase
+    text: str
+    due_s: int | None = None
+
+
+def build_status(domain: str, ring: KeyRing, action: NextAction, secret: str, expiration_s: int) -> DnssecStatus:
+    """Describe a key ring. `expiration_s` is 0 if no signatures are published."""
     return DnssecStatus(
-        phase=phase,
+        phase=action.phase,
         ds=tuple(ds_record(domain, key) for key in ring.offered),
-        keys=tuple(keys),
-        next_action=action.strip(),
-        next_action_time=_format(due_s) if due_s else None,
-        signatures_expire=_format(expiration_s) if expiration_s else None,
+        keys=tuple(map(_describe_key, ring.keys)),
+        next_action=action.text.strip(),
+        next_action_time=format_unix_time(action.due_s) if action.due_s else None,
+        signatures_expire=format_unix_time(expiration_s) if expiration_s else None,
         secret=secret,
     )
 
 
-def _next_action(ring: KeyRing, note: str) -> tuple[Phase, str, int | None]:
+def _describe_key(key: Key) -> KeyStatus:
+    created = format_unix_time(key.created_s)
+    return KeyStatus(tag=key.tag, role=key.role, algorithm=key.record.algorithm.name, state=key.state, created=created)
+
+
+def next_action(ring: KeyRing, parent_note: str) -> NextAction:
+    """Return the next action for a ring without problems. Those that need the operator come first.
+
+    `parent_note` is appended to actions that concern the parent zone.
+    """
     if not ring.policy.enabled:
-        action = (
-            "Waiting for cached DS records to expire."
-            if ring.unsign_s
-            else "Remove the DS records from the parent zone."
-        )
-        return Phase.DISABLING, f"{action} {note}", ring.unsign_s
-    has_old_ds = any(key.due_s is None for key in ring.select(Role.KSK, KeyState.RETIRED))
-    if has_old_ds or (ring.offered and not ring.select(Role.KSK, KeyState.ACTIVE)):
-        action = (
-            f"Publish the DS record of KSK {ring.offered[-1].tag} in the parent zone, and remove any others. {note}"
-        )
-        return Phase.WAITING_FOR_DS, action, None
-    if moving := [key for key in ring.keys if key.state in (KeyState.PUBLISHED, KeyState.RETIRED)]:
-        key = min(moving, key=lambda each: each.due_s or 0)
-        wait = "cached records to expire" if key.due_s else "all name servers to serve the zone"
-        step = "offering the DS record of" if key.role is Role.KSK else "signing with"
-        action = (
-            f"Waiting for {wait} before {'removing' if key.state is KeyState.RETIRED else step} {key.role} {key.tag}."
-        )
-        return Phase.ROLLING_OVER if ring.offered else Phase.SIGNING, action, key.due_s
-    if scheduled := [(end_s, key.role, key.tag) for key in ring.keys if (end_s := end_of_life_s(ring, key))]:
-        due_s, role, tag = min(scheduled)
-        return Phase.SECURE, f"Waiting for the scheduled rollover of {role} {tag}.", due_s
-    return Phase.SECURE, "No rollover is scheduled.", None
+        if ring.unsign_s is None:
+            return NextAction(Phase.DISABLING, f"Remove the DS records from the parent zone. {parent_note}")
+        return NextAction(Phase.DISABLING, f"Waiting for cached DS records to expire. {parent_note}", ring.unsign_s)
+    if _waits_for_ds(ring):
+        text = f"Publish the DS record of KSK {ring.offered[-1].tag} in the parent zone, and remove any others."
+        return NextAction(Phase.WAITING_FOR_DS, f"{text} {parent_note}")
+    in_transition = [key for key in ring.keys if key.is_in_transition]
+    if in_transition:
+        key = min(in_transition, key=lambda each: each.due_s or 0)
+        phase = Phase.ROLLING_OVER if ring.offered else Phase.SIGNING
+        return NextAction(phase, _describe_wait(key), key.due_s)
+    scheduled = [key for key in ring.keys if end_of_life_s(ring, key)]
+    if scheduled:
+        key = min(scheduled, key=lambda each: end_of_life_s(ring, each) or 0)
+        text = f"Waiting for the scheduled rollover of {key.role} {key.tag}."
+        return NextAction(Phase.SECURE, text, end_of_life_s(ring, key))
+    return NextAction(Phase.SECURE, "No rollover is scheduled.")
 
 
-def _format(time_s: int) -> str:
+def _waits_for_ds(ring: KeyRing) -> bool:
+    """Return whether the parent has yet to add the offered DS record, or to remove a retired one."""
+    if not ring.offered:
+        return False
+    if not ring.select(Role.KSK, KeyState.ACTIVE):
+        return True
+    # The waiting period of a retired KSK starts when its DS record is gone.
+    return any(key.due_s is None for key in ring.select(Role.KSK, KeyState.RETIRED))
+
+
+def _describe_wait(key: Key) -> str:
+    awaited = "cached records to expire" if key.due_s else "all name servers to serve the zone"
+    if key.state is KeyState.RETIRED:
+        step = "removing"
+    elif key.role is Role.KSK:
+        step = "offering the DS record of"
+    else:
+        step = "signing with"
+    return f"Waiting for {awaited} before {step} {key.role} {key.tag}."
+
+
+def format_unix_time(time_s: int) -> str:
     return format_time(datetime.fromtimestamp(time_s, UTC))

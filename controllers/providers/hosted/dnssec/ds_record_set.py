@@ -1,0 +1,150 @@
+"""The DS RecordSet of a zone whose parent dns-api also manages."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Final
+
+from controllers.api.group import API_VERSION, DNSSEC_LABEL, RECORD_SETS
+from controllers.api.record_set import parse_record_set
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.providers.hosted.dnssec.secret import secret_name
+from controllers.providers.hosted.zoneunit.writer import owner_reference
+from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX
+from kube.client import Client
+from kube.errors import KubeError, NotFound, RetryableError
+from kube.informer import Change, Informer
+from kube.objects import ObjectKey
+from zonemodel import rdtype
+from zonemodel.name import ancestors
+from zonemodel.records import RecordType, decode_rrset
+from zonemodel.records.rdata import parse_rdata
+
+MAX_DS_TTL_S: Final = 3600
+MAX_MESSAGE_CHARS: Final = 512
+_SECRET_NAME_CHARS: Final = 47
+
+
+@dataclass(frozen=True, slots=True)
+class ManagedParent:
+    """The main ZoneUnit of an enclosing Zone, and its NS and DS record sets at the child's name."""
+
+    unit: ZoneUnit
+    ns: UnitRecordSet | None
+    ds: UnitRecordSet | None
+
+    def is_trusted_by(self, child: ZoneUnit) -> bool:
+        """Return whether this Zone can be taken for the real parent. Another tenant can create an enclosing Zone later."""
+        if self.unit.meta.namespace == child.meta.namespace:
+            return True
+        return self.unit.spec.zone.ref in (child.spec.zone.parent_refs or ())
+
+
+def find_managed_parent(units: Informer[ZoneUnit], domain: str) -> ManagedParent | None:
+    """Return the closest Zone that encloses `domain`. Of several with the same domain, prefer one that delegates."""
+    candidates = []
+    for unit in _closest_enclosing_units(units, domain):
+        name = domain.removesuffix(f".{unit.spec.zone.domain_name}")
+        items = [item for part in units.by_index(ZONE_INDEX, unit.key) for item in _delegation_items(part)]
+        names_between = ancestors(name)
+        if any(item.name in names_between for item in items):  # The real parent is a zone that we do not manage.
+            continue
+        by_type = {item.type: item for item in items if item.name == name}
+        candidates.append(ManagedParent(unit, by_type.get(RecordType.NS), by_type.get(RecordType.DS)))
+    return max(candidates, key=_preference, default=None)
+
+
+def _closest_enclosing_units(units: Informer[ZoneUnit], domain: str) -> Collection[ZoneUnit]:
+    for ancestor in ancestors(domain):
+        found = units.by_index(DOMAIN_INDEX, ancestor)
+        if found:
+            return found
+    return ()
+
+
+def _preference(parent: ManagedParent) -> tuple[int, ObjectKey]:
+    record_sets = [item for item in (parent.ns, parent.ds) if item is not None]
+    return len(record_sets), parent.unit.key
+
+
+def changed_delegations(change: Change[ZoneUnit]) -> Iterator[str]:
+    """Yield the absolute names whose NS or DS records differ between two versions of a ZoneUnit."""
+    unit = change.new or change.old
+    assert unit is not None, "a change has at least one version"
+    old = {(item.name, item.type): item for item in _delegation_items(change.old)}
+    new = {(item.name, item.type): item for item in _delegation_items(change.new)}
+    for key, item in (old | new).items():
+        if old.get(key) != new.get(key):
+            yield f"{item.name}.{unit.spec.zone.domain_name}"
+
+
+def _delegation_items(unit: ZoneUnit | None) -> list[UnitRecordSet]:
+    if unit is None:
+        return []
+    return [item for item in unit.spec.record_sets if item.type in ("NS", "DS") and not item.deletion_requested]
+
+
+async def maintain_ds_record_set(
+    client: Client, child: ZoneUnit, parent: ManagedParent | None, ds: Collection[str], name_servers: Collection[str]
+) -> str:
+    """Make the parent publish `ds` for a child that `name_servers` serve. Return a note for the child's status.
+
+    The RecordSet is in the child's namespace, so the parent's grants apply to it.
+
+    Raises:
+        RetryableError: The API server is unavailable. Other API errors are described in the note.
+    """
+    namespace = child.meta.namespace
+    key = ObjectKey(namespace, f"ds-{secret_name(namespace, child.spec.zone.domain_name)[:_SECRET_NAME_CHARS]}")
+    declared = parent.ds if parent else None
+    if declared is not None and declared.key != key:
+        return f"RecordSet {declared.key} declares the DS records. Edit it, or delete it to have them maintained."
+    try:
+        if parent is None or not ds:
+            await _delete(client, key)
+            return ""
+        if not _delegates_to(parent, name_servers):
+            await _delete(client, key)
+            return f"To automate this, delegate to status.nameServers in Zone {parent.unit.key}."
+        manifest = _build_record_set(key, child, parent, ds)
+        applied = await client.apply(RECORD_SETS, manifest, manager="dns-api-dnssec", force=True)
+    except RetryableError:
+        raise
+    except KubeError as error:
+        return f"Cannot write the DS RecordSet in the parent Zone: {error.message[:MAX_MESSAGE_CHARS]}"
+    for condition in parse_record_set(applied).status.conditions:
+        if condition.status == "False":
+            message = condition.message[:MAX_MESSAGE_CHARS]
+            return f"RecordSet {key} is not published in Zone {parent.unit.key}: {message}"
+    return f"RecordSet {key} does this automatically."
+
+
+def _delegates_to(parent: ManagedParent, name_servers: Collection[str]) -> bool:
+    """Return whether a DS record is safe. It would break a delegation to servers that do not have the signed zone."""
+    if parent.ns is None or parent.ns.ns is None:
+        return False
+    is_ours = [name in name_servers for name in parent.ns.ns.name_servers]
+    if parent.ds is not None:  # Adding a secondary to the delegation must not make a secure zone insecure.
+        return any(is_ours)
+    return all(is_ours)
+
+
+async def _delete(client: Client, key: ObjectKey) -> None:
+    with suppress(NotFound):
+        await client.delete(RECORD_SETS, namespace=key.namespace, name=key.name)
+
+
+def _build_record_set(key: ObjectKey, child: ZoneUnit, parent: ManagedParent, ds: Collection[str]) -> dict[str, Any]:
+    assert parent.ns is not None, "a DS record needs a delegation"
+    metadata = {**key._asdict(), "labels": {DNSSEC_LABEL: "ds"}, "ownerReferences": [owner_reference(child)]}
+    spec = {
+        "zoneRef": parent.unit.key._asdict(),
+        "provider": parent.unit.spec.provider.dump(),
+        "name": parent.ns.name,
+        "type": "DS",
+        "ttl": min(parent.ns.ttl or MAX_DS_TTL_S, MAX_DS_TTL_S),
+        **decode_rrset(RecordType.DS, (parse_rdata(rdtype.DS, each) for each in ds)),
+    }
+    return {"apiVersion": API_VERSION, "kind": RECORD_SETS.kind, "metadata": metadata, "spec": spec}

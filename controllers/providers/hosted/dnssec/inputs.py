@@ -1,0 +1,122 @@
+"""What key management needs to know about a zone, taken from the inputs of the zone's reconcile."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from controllers.api.condition import PROGRAMMED
+from controllers.api.zone_unit import ZoneUnit
+from controllers.probe.address import Address
+from controllers.probe.round import Server
+from controllers.providers.hosted.dnssec.keys import KeyRing, parse_ring
+from controllers.providers.hosted.dnssec.signer import SigningConfig
+from controllers.providers.hosted.parameters import DnssecPolicy, ZoneHeader
+from controllers.providers.hosted.zoneunit.publisher import STATE_ANNOTATION, Signing
+from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHistory
+from controllers.providers.hosted.zoneunit.status import compute_rollout
+from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
+from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishDecision
+from kube.objects import ObjectKey
+
+
+@dataclass(frozen=True, slots=True)
+class PublishedZone:
+    """The DNSSEC details of a zone's HostedZone.
+
+    Attributes:
+        ring: The copy of the key ring that the snapshot was signed with.
+        unsigned_until_s: Unix time until which resolvers may cache answers from before the zone was signed.
+    """
+
+    is_signed: bool
+    ring: KeyRing | None = None
+    unsigned_until_s: int = 0
+
+    @classmethod
+    def from_manifest(cls, manifest: ManifestObject) -> PublishedZone:
+        return cls(
+            is_signed=bool(manifest.spec.soa_signatures),
+            ring=parse_ring(manifest.meta.annotations.get(STATE_ANNOTATION, "")),
+            unsigned_until_s=manifest.time_s(UNSIGNED_UNTIL),
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class SignedRollout:
+    """A configuration that this manager has published, the TTLs of that zone, and whether all name servers serve it."""
+
+    config: SigningConfig
+    zone_ttl_s: int
+    dnskey_ttl_s: int
+    is_served: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ZoneInputs:
+    """The inputs of one step of key management.
+
+    Attributes:
+        policy: The policy in the ZoneClass, or None while the class or the ZoneUnit is unusable.
+        header: The zone's SOA and name servers. It is set whenever `policy` is.
+        published: None if the zone has no HostedZone.
+        reports_keys: Whether the ZoneUnit's status lists keys.
+        record_keys: The published record sets, or None before the first publication of this leadership term.
+    """
+
+    key: ObjectKey
+    domain: str
+    policy: DnssecPolicy | None
+    header: ZoneHeader | None
+    resolvers: tuple[Address, ...] = ()
+    endpoints: tuple[Server, ...] = ()
+    published: PublishedZone | None = None
+    rollout: SignedRollout | None = None
+    reports_keys: bool = False
+    record_keys: Collection[RecordKey] | None = None
+
+    @property
+    def was_signed(self) -> bool:
+        """Whether resolvers may have seen signatures. The status is the last trace if the HostedZone is lost."""
+        if self.published is None:
+            return self.reports_keys
+        return self.published.is_signed
+
+
+def gather_inputs(
+    view: HostedView, main: ZoneUnit, decision: PublishDecision, history: SnapshotHistory | None, signing: Signing
+) -> ZoneInputs:
+    """Collect the inputs. `signing` is as the previous reconcile left it."""
+    return ZoneInputs(
+        key=view.key,
+        domain=main.spec.zone.domain_name,
+        policy=decision.dnssec,
+        header=decision.header,
+        resolvers=decision.resolvers or (),
+        endpoints=view.endpoints,
+        published=PublishedZone.from_manifest(view.manifest) if view.manifest else None,
+        rollout=_signed_rollout(view, decision, history, signing) if history else None,
+        reports_keys=bool(reported_keys(main)),
+        record_keys=(history.entries or {}) if history else None,
+    )
+
+
+def _signed_rollout(
+    view: HostedView, decision: PublishDecision, history: SnapshotHistory, signing: Signing
+) -> SignedRollout | None:
+    signer, revision = signing.signer, signing.revision_in(history)
+    if signer is None or revision is None:
+        return None
+    rollout = compute_rollout(view.live, view.manifest, history, decision.min_ready_servers)
+    is_served = rollout.record_condition(revision) is PROGRAMMED
+    return SignedRollout(signer.config, signer.max_ttl_s, signer.dnskey_ttl_s, is_served)
+
+
+def reported_keys(main: ZoneUnit) -> Sequence[Mapping[str, Any]]:
+    """Return the keys in a ZoneUnit's status."""
+    zone = main.status.zone
+    if zone is None or zone.provider is None:
+        return []
+    data = zone.provider.data or {}
+    return list(data.get("dnssec", {}).get("keys", ()))

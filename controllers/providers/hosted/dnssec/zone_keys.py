@@ -1,0 +1,146 @@
+"""The DNSSEC state of one zone that is kept between reconciles."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from dns.dnssecalgs.base import GenericPrivateKey
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record, load_private_key
+from controllers.providers.hosted.dnssec.parent import ParentCheck
+from controllers.providers.hosted.dnssec.secret import ABANDON_ANNOTATION, NO_DS_ANNOTATION, KeySecret
+from controllers.providers.hosted.dnssec.signer import SigningConfig, is_key_rrset
+from controllers.providers.hosted.dnssec.status import NextAction, Phase, next_action
+from controllers.providers.hosted.zoneunit.publisher import Signing
+from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, NameCache
+from kube.objects import ObjectKey
+
+RESERVED: Final = "type: the apex DNSKEY, CDS and CDNSKEY records of a signed zone are generated; delete this RecordSet"
+
+
+def _reserved_name(item: DesiredRecordSet) -> str | None:
+    source = item.source
+    return source.name if is_key_rrset(source.name, source.type.code) else None
+
+
+@dataclass(slots=True)
+class ZoneKeys:
+    """A zone's key ring and private keys, and what is known about its parent.
+
+    Attributes:
+        key: The Zone.
+        private: The usable private keys, by their entry in the Secret.
+        signing: The instructions for the publisher.
+        problem: Something that needs the operator's attention but does not prevent signing.
+        ds_mismatch: Whether the parent's last complete answer had DS records, but none for these keys.
+    """
+
+    key: ObjectKey
+    domain: str
+    secret_key: ObjectKey
+    secret: KeySecret | None = None
+    ring: KeyRing = field(default_factory=lambda: KeyRing(()))
+    private: dict[str, GenericPrivateKey] = field(default_factory=dict, repr=False)
+    signing: Signing = field(default_factory=Signing)
+    parent_check: ParentCheck | None = None
+    problem: str = ""
+    ds_mismatch: bool = False
+    _reserved: NameCache = field(default_factory=lambda: NameCache(_reserved_name))
+
+    def load(self, secret: KeySecret | None, ring: KeyRing) -> None:
+        """Use a new state. `signing.config` becomes None if the ring is empty or a private key is missing."""
+        if (secret, ring) == (self.secret, self.ring):
+            return
+        self.secret = secret
+        self.ring = ring
+        self.private = _load_private_keys(ring, secret) if secret else {}
+        self.signing.state = ring.encode()
+        if ring.keys and not self.missing:
+            self.signing.config = SigningConfig.build(self.domain, ring, self.private)
+        else:
+            self.signing.config = None
+
+    @property
+    def missing(self) -> list[str]:
+        """The IDs of the keys that sign or will sign, but have no usable private key."""
+        needed = self.ring.select(Role.KSK) + self.ring.select(Role.ZSK, KeyState.PUBLISHED, KeyState.ACTIVE)
+        return [key.id for key in needed if key.entry not in self.private]
+
+    def requested(self, annotation: str) -> list[str]:
+        """Return the key IDs in one of the Secret's annotations."""
+        if self.secret is None:
+            return []
+        return self.secret.meta.annotations.get(annotation, "").split()
+
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether the operator has given up the current keys with `dns-api dnssec reset`."""
+        abandoned = self.requested(ABANDON_ANNOTATION)
+        return any(key.id in abandoned for key in self.ring.keys)
+
+    @property
+    def failure(self) -> ConditionResult | None:
+        """The Zone's Programmed condition if the zone cannot be signed or validated."""
+        if self.signing.error is not None:
+            return self.signing.error
+        if self.ds_mismatch:
+            return condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, self._describe_ds_mismatch())
+        return None
+
+    def _describe_ds_mismatch(self) -> str:
+        offered = " and ".join(f"`{ds_record(self.domain, key)}`" for key in self.ring.offered)
+        last_resort = f"replace them with {offered}" if offered else "remove them"
+        return (
+            f"The parent's DS records for {self.domain} match no key, so validation fails. Restore a backup that has "
+            f"their keys, run `dns-api dnssec import`, or {last_resort}. "
+            "Do not replace them while other name servers sign the domain."
+        )
+
+    def next_action(self) -> NextAction | None:
+        """Return the phase and the next action, or None if the zone is unsigned and nothing is wrong."""
+        failure = self.failure
+        problem = failure.message if failure else self.problem
+        if not problem:
+            return next_action(self.ring, self._parent_note()) if self.ring.keys else None
+        if self._is_disabling:
+            problem += (
+                f" The zone becomes unsigned after its DS records are removed from the parent. {self._parent_note()}"
+            )
+        return NextAction(Phase.ERROR, problem)
+
+    @property
+    def _is_disabling(self) -> bool:
+        return bool(self.ring.keys) and not self.ring.policy.enabled
+
+    def _parent_note(self) -> str:
+        check = self.parent_check
+        note = check.note if check else ""
+        has_answer = check is not None and check.found is not None
+        if self._is_disabling and not has_answer and not self.requested(NO_DS_ANNOTATION):
+            note += f" If the domain is private and has no DS record, run `dns-api dnssec confirm-no-ds {self.key}`."
+        return note.strip()
+
+    def reject_reserved(self, parts: tuple[DesiredRecordSets, ...]) -> tuple[DesiredRecordSets, ...]:
+        """Mark the RecordSets that collide with generated records as invalid."""
+        if not self.ring.keys:
+            return parts
+        checked = []
+        for items, collisions in zip(parts, self._reserved.get(parts), strict=True):
+            # Later steps cache their work by the identity of a part, so an unaffected part must stay the same object.
+            checked.append(tuple(map(_reject_if_reserved, items)) if collisions else items)
+        return tuple(checked)
+
+
+def _reject_if_reserved(item: DesiredRecordSet) -> DesiredRecordSet:
+    return replace(item, entry=None, error=RESERVED) if _reserved_name(item) else item
+
+
+def _load_private_keys(ring: KeyRing, secret: KeySecret) -> dict[str, GenericPrivateKey]:
+    loaded = {}
+    for key in ring.keys:
+        private = load_private_key(key, secret.data.get(key.entry, b""))
+        if private is not None:
+            loaded[key.entry] = private
+    return loaded
