@@ -30,8 +30,8 @@ CLOCK_SKEW_S: Final = 3600
 """Signatures start this long before they are made, for validators whose clocks are behind."""
 REFRESH_BATCHES: Final = 64
 MAX_INLINE_CHANGES: Final = 100
-_DELETION_REQUEST: Final = {CDS: {parse_rdata(DS, "0 0 0 00")}, CDNSKEY: {parse_rdata(DNSKEY, "0 3 0 AA==")}}
-"""Asks the parent to delete the DS set (RFC 8078 section 4)."""
+_DELETION_REQUEST: Final = {CDS: {b"\x00\x00\x00\x00\x00"}, CDNSKEY: {b"\x00\x00\x03\x00\x00"}}
+"""`CDS 0 0 0 00` and `CDNSKEY 0 3 0 AA==` ask the parent to delete the DS set (RFC 8078 section 4)."""
 _GENERATED_TYPES: Final = {each.code: each for each in SIGNER_TYPES.values()}
 
 

@@ -1,0 +1,19 @@
+"""Fixtures for key management on a simulated clock."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.controllers.providers.hosted.dnssec.rig import Rig
+
+
+@pytest.fixture
+async def rig() -> Rig:
+    return Rig()
+
+
+@pytest.fixture
+async def secure(rig: Rig) -> Rig:
+    """A zone in the phase Secure."""
+    await rig.secure()
+    return rig

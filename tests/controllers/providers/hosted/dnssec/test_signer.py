@@ -1,0 +1,190 @@
+"""Incremental signing, checked with dnspython's validator."""
+
+from __future__ import annotations
+
+import random
+import threading
+from dataclasses import replace
+from typing import Any
+
+import dns.dnssec
+import dns.name
+import dns.rdata
+import dns.rrset
+import pytest
+
+from controllers.providers.hosted.dnssec.keys import (
+    KeyRing,
+    load_private_key,
+)
+from controllers.providers.hosted.dnssec.rollover import add_keys
+from controllers.providers.hosted.dnssec.signer import SigningConfig, ZoneSigner
+from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy, Parameters, build_header
+from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntry, changed_keys
+from zonemodel import rdtype
+from zonemodel.hosted_zone import HostedRecordSet
+from zonemodel.name import Fqdn
+
+DOMAIN, NOW = Fqdn("z.test"), 1_800_000_000
+HEADER = build_header(
+    Parameters.model_validate({"nameServers": [{"name": "a.b.z.test", "addresses": ["192.0.2.9"]}]}), DOMAIN
+)
+BODIES = {"A": {"addresses": ["192.0.2.1"]}, "NS": {"nameServers": ["ns.test"]}, "TXT": {"values": ["x"]}}
+ORIGIN = dns.name.from_text(DOMAIN)
+
+
+def new_signer(**policy: Any) -> ZoneSigner:
+    ring, pems = add_keys(KeyRing((), policy=DnssecPolicy(enabled=True, **policy)), (), NOW)
+    private = {key.entry: loaded for key in ring.keys if (loaded := load_private_key(key, pems[key.entry]))}
+    return ZoneSigner(HEADER, SigningConfig.build(DOMAIN, ring, private))
+
+
+def entries(*names: str, kind: str = "A", ttl: int = 60) -> dict[RecordKey, SnapshotEntry]:
+    records = (
+        HostedRecordSet.model_validate({"name": name, "type": kind, "ttl": ttl, kind.lower(): BODIES[kind]})
+        for name in names
+    )
+    return {entry.key: entry for entry in map(SnapshotEntry.from_record, records)}
+
+
+def signatures(signer: ZoneSigner) -> set[bytes]:
+    return {rdata for rrset in signer.rrsets() if rrset.rdtype == rdtype.RRSIG for rdata in rrset.rdatas}
+
+
+@pytest.mark.parametrize("nsec3", [False, True])
+def test_incremental_signing_equals_signing_from_scratch(nsec3: bool) -> None:
+    signer, rng, zone = (
+        new_signer(algorithm="ED25519", nsec3=nsec3),
+        random.Random(1),
+        entries(),
+    )  # Deterministic signatures.
+    for _ in range(150):
+        name = rng.choice(["", "*."]) + ".".join(rng.choices("ab", k=rng.randint(1, 3)))
+        zone = {key: entry for key, entry in zone.items() if rng.random() > 0.1}
+        zone |= entries(name, kind=rng.choice(list(BODIES)), ttl=rng.randint(1, 2))
+        assert signer.update(zone, NOW) == ZoneSigner(HEADER, signer.config).update(zone, NOW)
+
+
+@pytest.mark.parametrize("nsec3", [False, True])
+def test_edits_and_restarts_sign_only_what_changed(nsec3: bool) -> None:
+    signer, zone = new_signer(nsec3=nsec3), entries(*map(str, range(50)))
+    signer.update(zone, NOW)
+    for edited, expected in ((zone | entries("new"), 3), (zone | entries("new", ttl=5), 1), (zone, 1)):
+        before = signatures(signer)
+        signed = signer.update(edited, NOW + 1)
+        assert len(signatures(signer) - before) == expected
+    assert ZoneSigner(HEADER, signer.config, signer.rrsets()).update(zone, NOW + DAY_S) == signed
+
+
+def test_refresh_is_spread_out_and_leaves_two_weeks() -> None:
+    signer, zone = new_signer(), entries(*map(str, range(200)))
+    signed = signer.update(zone, NOW)
+    while (now_s := signer.refresh_s) < NOW + 40 * DAY_S:
+        assert signer.expiration_s - now_s > 14 * DAY_S
+        before, signed = signed, signer.update(zone, now_s)
+        assert 0 < len(changed_keys(before, signed)) < 30
+
+
+def generic(name: str, kind: str, rdata: str) -> dict[RecordKey, SnapshotEntry]:
+    entry = SnapshotEntry.from_record(
+        HostedRecordSet.model_validate({"name": name, "type": kind, "ttl": 60, "rdata": [rdata]})
+    )
+    return {entry.key: entry}
+
+
+def parse_zone(signer: ZoneSigner) -> dict[tuple[str, str], dns.rrset.RRset]:
+    """Return the signed zone's RRsets by relative name and type."""
+    zone = {}
+    for rrset in signer.rrsets():
+        if rrset.rdtype != rdtype.RRSIG:
+            owner = dns.name.from_wire(rrset.owner, 0)[0]
+            rdatas = [dns.rdata.from_wire("IN", f"TYPE{rrset.rdtype}", each, 0, len(each)) for each in rrset.rdatas]
+            zone[str(owner.relativize(ORIGIN)), rdatas[0].rdtype.name] = dns.rrset.from_rdata_list(
+                owner, rrset.ttl_s, rdatas
+            )
+    return zone
+
+
+def validate(signer: ZoneSigner, now_s: int) -> dict[tuple[str, str], int]:
+    """Validate every signature, and return the DNSKEY flags of the key that signs each RRset."""
+    zone = parse_zone(signer)
+    keys = {dns.dnssec.key_id(key): key for key in zone["@", "DNSKEY"]}
+    flags = {}
+    for rrset in signer.rrsets():
+        name = str(dns.name.from_wire(rrset.owner, 0)[0].relativize(ORIGIN))
+        for wire in rrset.rdatas if rrset.rdtype == rdtype.RRSIG else ():
+            signature: Any = dns.rdata.from_wire("IN", "RRSIG", wire, 0, len(wire))
+            covered = name, signature.type_covered.name
+            dns.dnssec.validate_rrsig(zone[covered], signature, {ORIGIN: zone["@", "DNSKEY"]}, now=now_s)
+            flags[covered] = keys[signature.key_tag].flags
+    return flags
+
+
+def test_only_authoritative_data_is_signed_and_chained() -> None:
+    signer = new_signer()
+    zone = entries("cut", "below.cut", "*.www") | entries("cut", kind="NS") | generic("www", "DNSKEY", "256 3 15 AAAA")
+    signer.update(zone | generic("_s", "SRV", "0 0 1 Upper.Test."), NOW)
+    signed = validate(signer, NOW)
+    assert {key: flags for key, flags in signed.items() if key[1] != "NSEC"} == {
+        ("@", "DNSKEY"): 257,
+        ("@", "NS"): 256,
+        ("_s", "SRV"): 256,
+        ("a.b", "A"): 256,
+        ("www", "DNSKEY"): 256,
+        ("*.www", "A"): 256,
+    }
+    assert {name: str(rrset[0]) for (name, kind), rrset in parse_zone(signer).items() if kind == "NSEC"} == {
+        "@": "_s.z.test. NS SOA RRSIG NSEC DNSKEY",
+        "_s": "a.b.z.test. SRV RRSIG NSEC",
+        "a.b": "cut.z.test. A RRSIG NSEC",
+        "cut": "www.z.test. NS RRSIG NSEC",
+        "www": "*.www.z.test. RRSIG NSEC DNSKEY",
+        "*.www": "z.test. A RRSIG NSEC",
+    }
+
+
+def test_nsec3_chain_includes_empty_non_terminals() -> None:
+    signer = new_signer(nsec3=True)
+    signer.update(entries("cut", kind="NS"), NOW)
+    validate(signer, NOW)
+    types = {name: str(rrset[0]).split()[5:] for (name, kind), rrset in parse_zone(signer).items() if kind == "NSEC3"}
+    expected = {"": "NS SOA RRSIG DNSKEY NSEC3PARAM", "b.": "", "a.b.": "A RRSIG", "cut.": "NS"}
+    assert types == {
+        dns.dnssec.nsec3_hash(f"{name}{DOMAIN}", None, 0, 1).lower(): text.split() for name, text in expected.items()
+    }
+
+
+def test_declared_key_records_at_the_apex_give_way_to_generated_ones() -> None:
+    signer = new_signer()
+    declared = generic("@", "DNSKEY", "256 3 15 AAAA") | entries("@")
+    signer.update(declared, NOW)
+    assert len(parse_zone(signer)["@", "DNSKEY"]) == 2
+    assert ("@", "A") in validate(signer, NOW)
+
+
+def test_lowering_the_validity_replaces_longer_signatures() -> None:
+    signer = new_signer()
+    signer.update(entries("www"), NOW)
+    shorter = ZoneSigner(HEADER, replace(signer.config, validity_s=DAY_S), signer.rrsets())
+    shorter.update(entries("www"), NOW)
+    assert NOW < shorter.expiration_s <= NOW + DAY_S
+
+
+def test_highest_ttl_follows_deletions_and_is_bounded_by_the_validity() -> None:
+    signer = new_signer(signature_validity=DAY_S)
+    for ttl_s, expected_s in ((2 * DAY_S, DAY_S), (5000, 5000), (1, HEADER.soa.ttl)):
+        signer.update(entries("www", ttl=ttl_s), NOW)
+        assert signer.max_ttl_s == expected_s
+
+
+async def test_only_small_edits_are_signed_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    signer = new_signer()
+    signer.update({}, NOW)
+    on_loop = []
+    monkeypatch.setattr(
+        signer, "update", lambda *_: on_loop.append(threading.current_thread() is threading.main_thread())
+    )
+    await signer.sign(entries("www"), NOW)
+    await signer.sign(entries(*map(str, range(101))), NOW)
+    await signer.sign(entries("www"), signer.refresh_s)
+    assert on_loop == [True, False, False]
