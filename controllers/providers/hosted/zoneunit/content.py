@@ -6,10 +6,12 @@ is *replaced* if others take over its name. Its records stay published until one
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from itertools import chain
+from typing import Final
 
 from controllers.api.replacement import find_replacements, involves_cname
 from controllers.providers.hosted.zoneunit.snapshot import (
@@ -26,6 +28,9 @@ from kube.objects import ObjectKey
 from zonemodel.name import APEX, Fqdn, OwnerName, ancestors
 from zonemodel.records import RecordType
 
+MAX_TYPES_PER_NAME: Final = 300
+"""The signatures of a name are one entry, which must fit in a page."""
+
 
 class Disposition(Enum):
     """The treatment of a RecordSet in a snapshot."""
@@ -35,6 +40,7 @@ class Disposition(Enum):
     INVALID = auto()  # failed validation or alias resolution; keeps its published records
     CNAME_AT_NAME_SERVER = auto()  # conflicts with a name server's addresses; keeps its published records
     DUPLICATE = auto()  # another item has the same owner name and type
+    TOO_MANY_TYPES = auto()  # exceeds MAX_TYPES_PER_NAME; not published
     DELETING = auto()
 
 
@@ -112,7 +118,6 @@ def build_content(
         entry = _select_entry(item, published, restrictions, is_replacement=key in terminating)
         if entry is not None:
             entries[key] = entry
-    dispositions = tuple(_dispositions(part, owners, entries, restrictions) for part in parts)
 
     # Some published records stay although no RecordSet wants them any more, so that their name keeps resolving.
     blockers: dict[ObjectKey, ObjectKey] = {}
@@ -121,6 +126,20 @@ def build_content(
         blockers[replaced.key] = blocker.key
     entries |= _cnames_awaiting_aliases(owners.values(), published, entries)
 
+    excess = _excess_types(entries)
+    for key in excess:
+        del entries[key]
+
+    def disposition(item: DesiredRecordSet) -> Disposition:
+        if item.source.deletion_requested:
+            return Disposition.DELETING
+        if owners[item.record_key] is not item:
+            return Disposition.DUPLICATE
+        if item.record_key in excess:
+            return Disposition.TOO_MANY_TYPES
+        return _owner_disposition(item, entries.get(item.record_key), restrictions)
+
+    dispositions = tuple(tuple(map(disposition, part)) for part in parts)
     return SnapshotContent(entries, dispositions, blockers, tuple(map(_owner_names, parts)))
 
 
@@ -149,26 +168,33 @@ def _select_entry(
     return entry
 
 
-def _dispositions(
-    items: DesiredRecordSets,
-    owners: Mapping[RecordKey, DesiredRecordSet],
-    entries: SnapshotEntries,
-    restrictions: Restrictions,
-) -> tuple[Disposition, ...]:
-    def disposition(item: DesiredRecordSet) -> Disposition:
-        if item.source.deletion_requested:
-            return Disposition.DELETING
-        if owners[item.record_key] is not item:
-            return Disposition.DUPLICATE
-        if item.error:
-            return Disposition.INVALID
-        if restrictions.aliases_name_server(item.record_key):
-            return Disposition.CNAME_AT_NAME_SERVER
-        if entries.get(item.record_key) != item.entry:
-            return Disposition.DEFERRED
-        return Disposition.SERVED
+def _owner_disposition(
+    item: DesiredRecordSet, selected: SnapshotEntry | None, restrictions: Restrictions
+) -> Disposition:
+    if item.error:
+        return Disposition.INVALID
+    if restrictions.aliases_name_server(item.record_key):
+        return Disposition.CNAME_AT_NAME_SERVER
+    if selected != item.entry:
+        return Disposition.DEFERRED
+    return Disposition.SERVED
 
-    return tuple(map(disposition, items))
+
+def _excess_types(entries: SnapshotEntries) -> set[RecordKey]:
+    """Return the record sets beyond MAX_TYPES_PER_NAME at each name.
+
+    The highest type codes are dropped. Every type in common use has a code below the limit, so it is never displaced.
+    """
+    counts = Counter(key.name for key in entries)
+    crowded: dict[str, list[RecordKey]] = {name: [] for name, count in counts.items() if count > MAX_TYPES_PER_NAME}
+    for key in entries:
+        if key.name in crowded:
+            crowded[key.name].append(key)
+    excess: set[RecordKey] = set()
+    for keys in crowded.values():
+        keys.sort(key=lambda key: key.type.code)
+        excess.update(keys[MAX_TYPES_PER_NAME:])
+    return excess
 
 
 def _delayed_deletions(

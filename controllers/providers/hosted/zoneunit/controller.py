@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
 from typing import Final
@@ -15,7 +15,7 @@ from controllers.probe.prober import Prober, ProbeScheduler
 from controllers.probe.round import Server
 from controllers.providers.hosted.alias.controller import AliasResolver
 from controllers.providers.hosted.config import Intervals
-from controllers.providers.hosted.dnssec.manager import KeyManager
+from controllers.providers.hosted.dnssec.manager import KeyManager, ZoneKeys
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
 from controllers.providers.hosted.zoneunit.publisher import (
     EXPIRATION_ANNOTATION,
@@ -24,8 +24,14 @@ from controllers.providers.hosted.zoneunit.publisher import (
     SnapshotPublisher,
     ZoneCache,
 )
+from controllers.providers.hosted.zoneunit.serial import supersedes
 from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION, DesiredRecordSets, SnapshotHistory
-from controllers.providers.hosted.zoneunit.status import build_item_results, build_zone_result, compute_rollout
+from controllers.providers.hosted.zoneunit.status import (
+    RolloutStatus,
+    build_item_results,
+    build_zone_result,
+    compute_rollout,
+)
 from controllers.providers.hosted.zoneunit.view import (
     HostedInformers,
     HostedObject,
@@ -34,7 +40,9 @@ from controllers.providers.hosted.zoneunit.view import (
     PublishAction,
     PublishDecision,
     decide_publication,
+    find_replacement,
     gather,
+    keep_published,
 )
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
@@ -53,7 +61,20 @@ from zonemodel.name import Fqdn
 
 CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"
+RETAINED: Final = "HostedZoneRetained"
 DELETION_POLL_S: Final = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class _Outcome:
+    """What a reconcile wanted to publish, what it did publish, and how far that has reached the name servers."""
+
+    decision: PublishDecision
+    items: tuple[DesiredRecordSets, ...]
+    keys: ZoneKeys | None
+    publication: PublishResult
+    history: SnapshotHistory
+    rollout: RolloutStatus
 
 
 class ZoneUnitReconciler:
@@ -105,23 +126,34 @@ class ZoneUnitReconciler:
                 self._reporter.forget_zone(key)
                 return None
             case PublishAction.WAIT:
-                return Requeue(min(await self._renew_signatures(view, decision), self._intervals.resync_s))
+                return Requeue(min(await self._renew_signatures(key), self._intervals.resync_s))
             case PublishAction.FINALIZE:
                 return await self._finalize(view)
         main = view.main
         assert main is not None, "an active ZoneUnit must have part 0"
-        return await self._sync(view, main, decision)
+        try:
+            return await self._sync(view, main, decision)
+        except Exception:
+            # The error may persist. For example, etcd's size limit is reported as an internal server error.
+            await self._renew_signatures(key)
+            raise
 
-    async def _renew_signatures(self, view: HostedView, decision: PublishDecision) -> float:
-        """Keep the published records signed while the ZoneUnit is incomplete. Return the delay until the next check."""
+    async def _renew_signatures(self, key: ObjectKey) -> float:
+        """Keep the published records signed while nothing new can be published. Return the delay until the next check."""
+        view = gather(self._context, self._informers, self._mutations, key)
         main, manifest = view.main, view.manifest
-        signed = manifest is not None and manifest.spec.soa_signatures
-        if not (main and manifest and signed and (keys := await self._dnssec.prepare(view, main, decision, None))):
+        if main is None or manifest is None or not manifest.spec.soa_signatures:
+            return inf
+        decision = keep_published(view)
+        keys = await self._dnssec.prepare(view, main, decision, None)
+        if keys is None:
             return inf
         left_s = manifest.time_s(EXPIRATION_ANNOTATION) - self._context.wall_clock().timestamp()
-        if (due_s := left_s - keys.ring.policy.signature_validity // 2) > 0:
+        due_s = left_s - keys.ring.policy.signature_validity // 2
+        state = self._caches.setdefault(key, ZoneCache())
+        has_current_keys = keys.signing.revision_in(state.history) is not None
+        if has_current_keys and due_s > 0:
             return due_s
-        state = self._caches.setdefault(view.key, ZoneCache())
         publication = await self._publisher.publish(view, main, decision, state, (), keys.signing)
         await self._publisher.delete_unused_pages(
             view, publication.manifest, state, NO_REVISION, self._context.now(), self._intervals.page_retention_s
@@ -132,43 +164,64 @@ class ZoneUnitReconciler:
         state = self._caches.setdefault(view.key, ZoneCache())
         if decision.action is PublishAction.SERVE or view.manifest is not None:
             await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
+
         domain = Fqdn(main.spec.zone.domain_name)
         items = self._aliases.apply(view.key, domain, state.items.get_items(view.parts), decision.resolvers)
         keys = await self._dnssec.prepare(view, main, decision, state.history)
         signing, items = (keys.signing, keys.reject_reserved(items)) if keys else (Signing(), items)
         signed_before = signing.published
         publication = await self._publish(view, main, decision, state, items, signing)
+
         history = state.history or SnapshotHistory()
         rollout = compute_rollout(view.live, publication.manifest, history, decision.min_ready_servers)
+        if view.replaced_manifest is not None:
+            rollout = replace(rollout, rejections=())  # Name servers reject a manifest while an older one exists.
         if rollout.served_revision > state.served_revision:
             self._reporter.record_progress(view.key)
         state.served_revision = rollout.served_revision
-        now = self._context.now()
-        report_after_s = self._reporter.wait_s(view.key)  # status writes are debounced
+        report_after_s = self._reporter.wait_s(view.key)  # Status writes are debounced.
         if not report_after_s:
-            results = build_item_results(items, publication, history, rollout, decision)
-            zone = build_zone_result(view.key, publication, history, rollout, decision)
-            published = PublishedState(decision.header, history, rollout, publication.manifest, decision.unknown_ttl_s)
-            previous = self._reporter.get_status(main).withdrawals
-            now_time = self._context.wall_clock()
-            withdrawals = self._withdrawals.observe(view, main, published, previous, now_time)
-            zone = replace(zone, withdrawals=withdrawals)
-            if keys:
-                data = {**(zone.data or {}), **self._dnssec.report(main, keys, publication.manifest)}
-                zone = replace(zone, data=data, programmed=keys.failure or zone.programmed)
-            await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
+            await self._report(view, main, _Outcome(decision, items, keys, publication, history, rollout))
+
         page_due_s = await self._publisher.delete_unused_pages(
-            view, publication.manifest, state, rollout.served_revision, now, self._intervals.page_retention_s
+            view,
+            publication.manifest,
+            state,
+            rollout.served_revision,
+            self._context.now(),
+            self._intervals.page_retention_s,
         )
         await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
         history.compact(rollout.served_revision, view.pages)
+
         # Requeue deferred work even if its delay has already elapsed, because no event will trigger it.
-        rejection_retry_s = self._intervals.rejection_retry_s if publication.blocked_reason is not None else None
-        keys_due_s = self._dnssec.wait_s(keys) if keys else None
+        waits_s = [publication.wait_s, report_after_s, page_due_s]
+        if keys:
+            waits_s.append(self._dnssec.wait_s(keys))
         if signing.published is not signed_before:  # After a restart, the servers have nothing new to report.
-            keys_due_s = MIN_REQUEUE_S
-        waits_s = (publication.wait_s, report_after_s, page_due_s, rejection_retry_s, keys_due_s)
+            waits_s.append(MIN_REQUEUE_S)
+        if view.replaced_manifest is not None:  # Its serial can still overtake ours.
+            waits_s.append(DELETION_POLL_S)
+        if publication.blocked_reason is not None:
+            waits_s += [self._intervals.rejection_retry_s, await self._renew_signatures(view.key)]
         return self._reporter.requeue_after(view.key, self._intervals.resync_s, *waits_s)
+
+    async def _report(self, view: HostedView, main: ZoneUnit, outcome: _Outcome) -> None:
+        """Write the status of the zone, its RecordSets and its withdrawals."""
+        decision, publication = outcome.decision, outcome.publication
+        history, rollout = outcome.history, outcome.rollout
+        results = build_item_results(outcome.items, publication, history, rollout, decision)
+        zone = build_zone_result(view.key, publication, history, rollout, decision)
+
+        published = PublishedState(decision.header, history, rollout, publication.manifest, decision.unknown_ttl_s)
+        previous = self._reporter.get_status(main).withdrawals
+        withdrawals = self._withdrawals.observe(view, main, published, previous, self._context.wall_clock())
+        zone = replace(zone, withdrawals=withdrawals)
+
+        if keys := outcome.keys:
+            data = {**(zone.data or {}), **self._dnssec.report(main, keys, publication.manifest)}
+            zone = replace(zone, data=data, programmed=keys.failure or zone.programmed)
+        await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, outcome.items, results))
 
     async def _publish(
         self,
@@ -189,11 +242,18 @@ class ZoneUnitReconciler:
 
     async def _finalize(self, view: HostedView) -> Requeue | None:
         """Delete the zone's HostedZones and remove the finalizer once they are gone."""
-        self._dnssec.forget(view.key)
         state = self._caches.setdefault(view.key, ZoneCache())
+        if (replacement := self._pending_replacement(view)) is not None:
+            if state.retained_for != replacement:
+                state.retained_for = replacement
+                message = f"The zone stays published until Zone {replacement} replaces it. See that Zone's conditions."
+                self._emit_event(view.parts[0], RETAINED, message)
+            return Requeue(min(await self._renew_signatures(view.key), DELETION_POLL_S))
+
+        self._dnssec.forget(view.key)
         if await self._publisher.unpublish(view, state):
             first = view.parts[0]
-            self._emit_event(first, DELETED, f"{first.spec.zone.domain_name} is no longer published.")
+            self._emit_event(first, DELETED, f"This Zone no longer publishes {first.spec.zone.domain_name}.")
         if view.manifest is not None or view.pages:
             return Requeue(DELETION_POLL_S)
         self._caches.pop(view.key, None)
@@ -201,6 +261,13 @@ class ZoneUnitReconciler:
         self._withdrawals.forget(view)
         await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
         return None
+
+    def _pending_replacement(self, view: HostedView) -> ObjectKey | None:
+        """Return the Zone that must be published before a terminating one can go without interrupting the domain."""
+        replacement = find_replacement(view, self._context.binding)
+        if view.manifest is None or replacement is None or supersedes(replacement.manifest, view.manifest):
+            return None
+        return replacement.unit.spec.zone.ref.key
 
     def _emit_event(self, part: ZoneUnit, reason: str, message: str) -> None:
         regarding, related = (

@@ -1,15 +1,29 @@
-"""The division of a snapshot's entries into pages, so that an edit rewrites only a small part of a large zone."""
+"""The division of a snapshot's entries into pages, so that an edit rewrites only a small part of a large zone.
+
+A hash of the owner name selects a *bucket*, which is normally one page. A tenant can choose names that share a bucket, so
+a bucket that outgrows MAX_PAGE_BYTES is stored as several pages. Name servers accept any division into pages.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from typing import Final
 
 from controllers.providers.hosted.parameters import ZoneHeader
-from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotEntries, SnapshotEntry, changed_keys
+from controllers.providers.hosted.zoneunit.snapshot import (
+    RecordKey,
+    SnapshotEntries,
+    SnapshotEntry,
+    changed_keys,
+    stored_bytes,
+)
 from zonemodel.hosted_zone import SIGNER_TYPES
 from zonemodel.name import APEX
 from zonemodel.snapshot import page_count_for, page_digest, page_index, page_name, snapshot_digest
+
+MAX_PAGE_BYTES: Final = 256 * 1024
+"""The limit on the stored size of a page with several entries. Managed fields can triple it, and etcd allows 1.5 MiB."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,14 +32,17 @@ class PagePlan:
 
     name: str
     digest: str
-    index: int
+    bucket: int
     size_bytes: int
     entries: tuple[SnapshotEntry, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class SnapshotLayout:
-    """A snapshot whose entries are either in `pages` or, if `page_count` is 0, `inline`."""
+    """A snapshot whose entries are either in `pages` or, if `page_count` is 0, `inline`.
+
+    `page_count` is the number of buckets. An empty bucket has no page.
+    """
 
     header: ZoneHeader
     entries: SnapshotEntries
@@ -55,7 +72,7 @@ def build_layout(
     digest = snapshot_digest(header.domain_name, header.soa, header.name_servers, header.transfer, page_digests)
     if count:
         return SnapshotLayout(header, entries, digest, count, pages, inline=())
-    inline = pages[0].entries if pages else ()
+    inline = pages[0].entries if pages else ()  # An inline snapshot is far too small to be split.
     return SnapshotLayout(header, entries, digest, count, pages=(), inline=inline)
 
 
@@ -67,23 +84,49 @@ def _choose_page_count(entries: SnapshotEntries, size_bytes: int, current: int) 
 
 
 def infer_page_count(referenced_pages: int) -> int:
-    """Round up to a power of two, recovering the page count of a manifest that omits empty pages."""
+    """Round up to a power of two, recovering the page count of a manifest that omits empty pages.
+
+    If buckets were split, the result can be too high. The snapshot is then written once more, with the same records.
+    """
     return 1 << (referenced_pages - 1).bit_length() if referenced_pages else 0
 
 
 def _update_pages(
     zone: str, previous: Iterable[PagePlan], count: int, changed: Iterable[RecordKey], entries: SnapshotEntries
 ) -> tuple[PagePlan, ...]:
-    """Rebuild the pages that hold the `changed` keys. Empty pages are omitted."""
-    pages = {page.index: page for page in previous}
-    buckets: dict[int, set[RecordKey]] = {}
+    """Rebuild the pages of the buckets that hold the `changed` keys."""
+    changed_buckets: dict[int, set[RecordKey]] = {}
     for key in changed:
-        buckets.setdefault(page_index(key.name, count), set()).add(key)
-    for index, keys in buckets.items():
-        if index in pages:
-            keys.update(entry.key for entry in pages.pop(index).entries)
-        if members := tuple(entries[key] for key in sorted(keys) if key in entries):
-            lines = [entry.json for entry in members]
-            digest = page_digest(lines)
-            pages[index] = PagePlan(page_name(zone, digest), digest, index, sum(map(len, lines)), members)
-    return tuple(pages[index] for index in sorted(pages))
+        changed_buckets.setdefault(page_index(key.name, count), set()).add(key)
+
+    pages = []
+    for page in previous:
+        if page.bucket in changed_buckets:
+            changed_buckets[page.bucket].update(entry.key for entry in page.entries)
+        else:
+            pages.append(page)
+    for bucket, keys in changed_buckets.items():
+        members = (entries[key] for key in sorted(keys) if key in entries)
+        pages += (_build_page(zone, bucket, group) for group in _split_by_size(members))
+    return tuple(sorted(pages, key=lambda page: page.bucket))
+
+
+def _split_by_size(entries: Iterable[SnapshotEntry]) -> Iterator[tuple[SnapshotEntry, ...]]:
+    """Yield runs of entries that fit in MAX_PAGE_BYTES. A larger entry is alone in its run."""
+    run: list[SnapshotEntry] = []
+    run_bytes = 0
+    for entry in entries:
+        entry_bytes = stored_bytes(entry.json)
+        if run and run_bytes + entry_bytes > MAX_PAGE_BYTES:
+            yield tuple(run)
+            run, run_bytes = [], 0
+        run.append(entry)
+        run_bytes += entry_bytes
+    if run:
+        yield tuple(run)
+
+
+def _build_page(zone: str, bucket: int, entries: tuple[SnapshotEntry, ...]) -> PagePlan:
+    lines = [entry.json for entry in entries]
+    digest = page_digest(lines)
+    return PagePlan(page_name(zone, digest), digest, bucket, sum(map(len, lines)), entries)

@@ -28,7 +28,7 @@ from controllers.providers.hosted.zoneunit.content import (
     reject_dangling_replacements,
 )
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
-from controllers.providers.hosted.zoneunit.serial import SerialAllocator
+from controllers.providers.hosted.zoneunit.serial import SerialAllocator, supersedes
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
     DesiredRecordSet,
@@ -47,7 +47,7 @@ from controllers.providers.hosted.zoneunit.view import (
     PublishAction,
     PublishDecision,
 )
-from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter, ManifestPlan
+from controllers.providers.hosted.zoneunit.writer import DamagedSnapshot, HostedZoneWriter, ManifestPlan
 from controllers.providers.shared.reporter import Debouncer
 from controllers.providers.shared.view import ItemCache
 from controllers.runtime.metrics import DRIFT_REPAIRS
@@ -139,6 +139,7 @@ class ZoneCache:
     history: SnapshotHistory | None = None
     served_revision: int = NO_REVISION
     unreferenced_since: dict[str, float] = field(default_factory=dict)
+    retained_for: ObjectKey | None = None  # The replacement that was last named in an Event.
     debouncer: Debouncer = field(default_factory=lambda: Debouncer(PUBLISH_DEBOUNCE_FACTOR, MAX_PUBLISH_DEBOUNCE_S))
 
     def get_content(
@@ -160,6 +161,7 @@ class _Commit:
 
     Attributes:
         layout: The pages to write. Its `entries` lack the generated DNSSEC records, like those of `history`.
+        replaced: The manifest of a terminating Zone that this one replaces, if any.
         discarded_serial: The highest serial that a restore of the API server may have discarded, if any.
     """
 
@@ -168,7 +170,22 @@ class _Commit:
     signing: Signing
     history: SnapshotHistory
     existing: ManifestObject | None
+    replaced: ManifestObject | None
     discarded_serial: int | None
+
+    @property
+    def previous(self) -> ManifestObject | None:
+        """The manifest that this one continues."""
+        return self.existing or self.replaced
+
+    @property
+    def serial_to_exceed(self) -> int | None:
+        """A serial that was served from another manifest, and that the existing one does not exceed."""
+        if self.discarded_serial is not None:
+            return self.discarded_serial
+        if self.replaced is not None and not supersedes(self.existing, self.replaced):
+            return self.replaced.spec.serial
+        return None
 
     @property
     def changes_content(self) -> bool:
@@ -186,7 +203,7 @@ class _Commit:
 
     @property
     def is_needed(self) -> bool:
-        return self.changes_content or self.repairs_manifest or self.discarded_serial is not None
+        return self.changes_content or self.repairs_manifest or self.serial_to_exceed is not None
 
 
 class SnapshotPublisher:
@@ -216,7 +233,10 @@ class SnapshotPublisher:
     ) -> PublishResult:
         """Publish the zone as far as `decision` allows. Raises KubeError for retryable failures."""
         history = await self._sync_history(view, decision, state, items, signing)
-        content = _select_content(main, decision, state, items, history.entries)
+        published = history.entries
+        if published is None and history.salvaged and self._signatures_expire_soon(view, signing):
+            published = history.salvaged  # It is better to lose the records of a page than for the zone to be bogus.
+        content = _select_content(main, decision, state, items, published)
         if content is None:
             return PublishResult(view.manifest, None, UNKNOWN_CONTENT)
         if decision.header is None:
@@ -309,32 +329,48 @@ class SnapshotPublisher:
         signing: Signing,
     ) -> SnapshotHistory:
         """Return the history, rebuilding it if it does not end with the published snapshot."""
-        manifest = view.manifest
-        if manifest is None:
-            # The history of a deleted manifest stays, because it has the serial and the records of blocked RecordSets.
-            state.history = state.history or SnapshotHistory()
-        elif state.history is None or state.history.digest != manifest.spec.digest:
-            entries = _entries_with_published_digest(view, manifest, decision.header, items)
-            if entries is None:
-                entries = await self._fetch_entries(manifest, signing)
-            state.layout = None
-            state.history = SnapshotHistory(
+        manifest, replaced, known = view.manifest, view.replaced_manifest, state.history
+        if manifest is not None:
+            if known is not None and known.digest == manifest.spec.digest:
+                return known
+            history = SnapshotHistory(
                 digest=manifest.spec.digest or "",
                 serial=manifest.spec.serial,
-                entries=entries,
+                entries=_entries_with_published_digest(view, manifest, decision.header, items),
                 page_names=frozenset(ref.name for ref in manifest.spec.pages),
                 seen_generation=manifest.meta.generation,
             )
-        return state.history
+            if history.entries is None:
+                await self._fetch_entries(history, manifest, signing)
+        elif replaced is not None:
+            if known is not None and known.serial == replaced.spec.serial:
+                return known
+            # Start from the records that are being served, so that an alias has addresses before it is resolved.
+            history = SnapshotHistory(serial=replaced.spec.serial, entries=None)
+            await self._fetch_entries(history, replaced, signing)
+        elif known is not None:
+            return known  # The manifest was deleted. The next one needs its serial and the records that were kept.
+        else:
+            history = SnapshotHistory()
+        state.history, state.layout = history, None
+        return history
 
-    async def _fetch_entries(self, manifest: ManifestObject, signing: Signing) -> SnapshotEntries | None:
-        """Return the published entries, or None if they are damaged. `signing` gets the signatures to reuse."""
+    async def _fetch_entries(self, history: SnapshotHistory, manifest: ManifestObject, signing: Signing) -> None:
+        """Load the entries of a manifest's snapshot into `history`. `signing` gets the signatures to reuse."""
         snapshot = await self._writer.fetch_snapshot(manifest)
-        if snapshot is None:
-            return None
+        found = (SnapshotEntry.from_record(record) for record in snapshot.record_sets if not record.wire)
+        entries = {entry.key: entry for entry in found}
+        if isinstance(snapshot, DamagedSnapshot):
+            history.salvaged = entries
+            return
+        history.entries = entries
         signing.recovered = rrsets(snapshot) if manifest.spec.soa_signatures else ()
-        entries = (SnapshotEntry.from_record(record) for record in snapshot.record_sets if not record.wire)
-        return {entry.key: entry for entry in entries}
+
+    def _signatures_expire_soon(self, view: HostedView, signing: Signing) -> bool:
+        """Return whether the published signatures are in the last eighth of their validity."""
+        if view.manifest is None or signing.config is None or _is_published_unsigned(view):
+            return False
+        return view.manifest.time_s(EXPIRATION_ANNOTATION) - self._now_s() < signing.config.validity_s / 8
 
     async def _commit(
         self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout, history: SnapshotHistory, signing: Signing
@@ -346,7 +382,7 @@ class SnapshotPublisher:
         existing, discarded_serial = view.manifest, None
         if existing is not None:
             discarded_serial = self._serials.discarded_serial(existing, recovered=history.generation is None)
-        commit = _Commit(main, layout, signing, history, existing, discarded_serial)
+        commit = _Commit(main, layout, signing, history, existing, view.replaced_manifest, discarded_serial)
         if existing is not None and not commit.is_needed:
             history.record_manifest(existing.meta, existing.spec.serial)
             if history.entries is not None:
@@ -367,11 +403,11 @@ class SnapshotPublisher:
         return manifest
 
     def _plan_manifest(self, commit: _Commit) -> ManifestPlan:
-        existing, signer = commit.existing, commit.signing.signer
+        previous, signer = commit.previous, commit.signing.signer
         serial = self._choose_serial(commit)
-        offset = self._serials.offset(serial, existing.spec.serial_offset if existing is not None else None)
+        offset = self._serials.offset(serial, previous.spec.serial_offset if previous is not None else None)
         annotations = build_annotations(
-            existing,
+            previous,
             commit.history.entries,
             commit.layout,
             self._wall_clock(),
@@ -383,13 +419,13 @@ class SnapshotPublisher:
 
     def _choose_serial(self, commit: _Commit) -> int:
         domain = commit.owner.spec.zone.domain_name
-        published = commit.existing.spec if commit.existing is not None else None
+        published = commit.previous.spec if commit.previous is not None else None
         previous = published.serial if published is not None else commit.history.serial
         # Every write signs the SOA again, and a new signature is a change that secondaries must transfer.
         changes_answers = commit.changes_content or commit.signing.signer is not None
 
-        if commit.discarded_serial is not None:
-            serial = self._serials.next(domain, commit.discarded_serial)
+        if commit.serial_to_exceed is not None:
+            serial = self._serials.next(domain, commit.serial_to_exceed)
         elif changes_answers or previous is None:
             serial = self._serials.next(domain, previous)
         else:

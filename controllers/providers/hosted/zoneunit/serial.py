@@ -49,7 +49,7 @@ class SerialAllocator:
         # A minimum applies only once, because serials wrap around and would eventually fall behind it again.
         if published is not None and published.min_serial == minimum:
             return serial
-        if 0 < _lead(minimum, serial) <= MAX_INCREMENT:
+        if is_ahead(minimum, serial):
             return self.next(domain, minimum - 1)
         return serial
 
@@ -92,6 +92,18 @@ class SerialAllocator:
             if next_serial(serial, now_s) != now_s % SERIAL_MODULUS:
                 return
             del self._newest[domain]
+
+
+def is_ahead(serial: int, other: int) -> bool:
+    """Return whether `serial` is greater than `other` (RFC 1982 section 3.2)."""
+    return 0 < _lead(serial, other) <= MAX_INCREMENT
+
+
+def supersedes(manifest: ManifestObject | None, replaced: ManifestObject) -> bool:
+    """Return whether name servers can switch from `replaced` to `manifest` without a decrease of the serial."""
+    if manifest is None or manifest.spec.serial is None:
+        return False
+    return replaced.spec.serial is None or is_ahead(manifest.spec.serial, replaced.spec.serial)
 
 
 def _lead(serial: int, other: int) -> int:

@@ -17,6 +17,8 @@ from zonemodel.records import RecordType, body_field, encode_bodies
 from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
 
 DEFAULT_TTL_S: Final = 300
+MAX_ENTRY_BYTES: Final = 512 * 1024
+"""The limit on a record set's stored size. It needs a page of its own, and etcd stores objects of up to 1.5 MiB."""
 
 
 class RecordKey(NamedTuple):
@@ -76,26 +78,39 @@ class NameCache:
         return {name for item in items if (name := self._select(item))}
 
 
+def stored_bytes(json: bytes) -> int:
+    """Return the size of JSON in etcd. kube-apiserver writes `<`, `>`, `&`, U+2028 and U+2029 as six-byte escapes."""
+    one_byte = json.count(b"<") + json.count(b">") + json.count(b"&")
+    three_bytes = json.count(b"\xe2\x80\xa8") + json.count(b"\xe2\x80\xa9")
+    return len(json) + 5 * one_byte + 3 * three_bytes
+
+
 def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     """Convert and validate a ZoneUnit item, since one invalid entry would make servers reject the whole snapshot."""
     record_key = RecordKey(source.name, source.type)
+
+    def invalid(error: str) -> DesiredRecordSet:
+        return DesiredRecordSet(source, source.key, record_key, None, error)
+
     body_key = body_field(source.type, source)
     body = getattr(source, body_key)
     if body is None:
-        return DesiredRecordSet(source, source.key, record_key, None, f"{body_key} is missing")
+        return invalid(f"{body_key} is missing")
     ttl = DEFAULT_TTL_S if source.ttl is None else source.ttl
     record = HostedRecordSet.model_validate({"name": source.name, "type": source.type, "ttl": ttl, body_key: body})
     try:
         to_wire(source.name.removeprefix("@"))
         octets = answer_octets(encode_bodies(record))
     except ValueError as error:
-        return DesiredRecordSet(source, source.key, record_key, None, f"{body_key}: {error}")
+        return invalid(f"{body_key}: {error}")
     if octets > MAX_ANSWER_OCTETS:
-        message = f"{body_key}: must fit in {MAX_ANSWER_OCTETS} octets of a DNS message, got {octets}"
-        return DesiredRecordSet(source, source.key, record_key, None, message)
+        return invalid(f"{body_key}: must fit in {MAX_ANSWER_OCTETS} octets of a DNS message, got {octets}")
     if name_error := validate_name_length(OwnerName(source.name), domain):
-        return DesiredRecordSet(source, source.key, record_key, None, name_error)
-    return DesiredRecordSet(source, source.key, record_key, SnapshotEntry.from_record(record))
+        return invalid(name_error)
+    entry = SnapshotEntry.from_record(record)
+    if (size_bytes := stored_bytes(entry.json)) > MAX_ENTRY_BYTES:
+        return invalid(f"{body_key}: must fit in {MAX_ENTRY_BYTES} bytes of JSON, got {size_bytes}")
+    return DesiredRecordSet(source, source.key, record_key, entry)
 
 
 SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
@@ -151,6 +166,7 @@ class SnapshotHistory:
     Attributes:
         digest: Digest of the latest snapshot; empty before the first.
         entries: Content of the latest snapshot, or None if unknown.
+        salvaged: If the content is unknown because pages are missing, the entries of the other pages.
         generation: Manifest generation verified to contain that snapshot, if any.
         uid: UID of that manifest. A re-created manifest can reach the same generation.
         seen_generation: Manifest generation at which revision 0 was found.
@@ -161,6 +177,7 @@ class SnapshotHistory:
     generation: int | None = None
     uid: str = ""
     entries: SnapshotEntries | None = field(default_factory=dict)
+    salvaged: SnapshotEntries = field(default_factory=dict)
     page_names: frozenset[str] = frozenset()
     revision: int = 0
     seen_generation: int = 0
@@ -191,6 +208,7 @@ class SnapshotHistory:
         if len(self._revisions) > MAX_HISTORY:
             del self._revisions[next(iter(self._revisions))]
         self.digest, self.serial, self.entries, self.page_names = digest, serial, entries, named
+        self.salvaged = {}
 
     def record_rewrite(self) -> None:
         """Record that the manifest was repaired at `self.generation`, which invalidates earlier server reports."""

@@ -11,7 +11,7 @@ from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, ConditionStatus, Reason, condition_false
 from controllers.api.replacement import replacement_blocked
-from controllers.providers.hosted.zoneunit.content import Disposition, SnapshotContent
+from controllers.providers.hosted.zoneunit.content import MAX_TYPES_PER_NAME, Disposition, SnapshotContent
 from controllers.providers.hosted.zoneunit.publisher import PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
@@ -126,6 +126,9 @@ DUPLICATE: Final = ItemResult(
 CNAME_AT_NAME_SERVER: Final = invalid_item_result(
     "name: must not be a CNAME at, or a DNAME above, a name that the ZoneClass uses for a name server (RFC 2181 section 10.3)"
 )
+TOO_MANY_TYPES: Final = invalid_item_result(
+    f"type: a name can have at most {MAX_TYPES_PER_NAME} record types; delete some of its RecordSets"
+)
 SERVED: Final = ItemResult(PROGRAMMED)
 DELETED: Final = ItemResult(PENDING, deleted=True)
 
@@ -226,6 +229,8 @@ class _ItemEvaluator:
                 return CNAME_AT_NAME_SERVER
             case Disposition.DUPLICATE:
                 return DUPLICATE
+            case Disposition.TOO_MANY_TYPES:
+                return TOO_MANY_TYPES
 
     def _is_published(self, item: DesiredRecordSet) -> bool:
         """Return whether the latest snapshot has the desired entry, or lacks it if none is desired."""

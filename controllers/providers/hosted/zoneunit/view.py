@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
+from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion_queue import ConvertedClass
@@ -132,11 +133,11 @@ def endpoint_slice_informer(client: Client, config: HostedConfig) -> Informer[Se
 
 @dataclass(frozen=True, slots=True)
 class ConflictingZone:
-    """The main ZoneUnit and ZoneClass of another Zone with the same domain."""
+    """The main ZoneUnit, ZoneClass and manifest of another Zone with the same domain."""
 
     unit: ZoneUnit
     zone_class: ZoneClass | None
-    published: bool
+    manifest: ManifestObject | None
     stored_class: ConvertedClass | None = None
     """The ZoneClass converted to the storage version, if it needs conversion."""
 
@@ -150,6 +151,24 @@ class HostedView(ZoneUnitView):
     live: tuple[str, ...]
     conflicting_zones: tuple[ConflictingZone, ...]
     endpoints: tuple[Server, ...] = ()
+
+    @property
+    def replaced_manifest(self) -> ManifestObject | None:
+        """The manifest of a terminating Zone that this one replaces. Name servers serve it until it is deleted."""
+        for other in self.conflicting_zones:
+            if other.manifest is not None and _replaces(self.parts[0], other.unit):
+                return other.manifest
+        return None
+
+
+def _replaces(new: ZoneUnit, old: ZoneUnit) -> bool:
+    """Return whether a Zone continues another for the same domain, because that was renamed or moved."""
+    if new.deleting or not old.deleting:
+        return False
+    old_zone, moved_from = old.spec.zone.ref, new.spec.zone.moved_from
+    is_renamed = new.spec.zone.ref.key.namespace == old_zone.key.namespace
+    is_moved = moved_from is not None and moved_from.key == old_zone.key
+    return is_renamed or is_moved
 
 
 def gather(
@@ -180,8 +199,8 @@ def _find_conflicting_zones(
     for unit in context.informers.zone_units.by_index(DOMAIN_INDEX, part.spec.zone.domain_name):
         if unit.spec.zone.ref.key != part.spec.zone.ref.key:
             zone_class = get_zone_class(context, unit)
-            published = _get_manifest(informers, mutations, unit.key) is not None
-            yield ConflictingZone(unit, zone_class, published, get_stored_class(context, zone_class))
+            manifest = _get_manifest(informers, mutations, unit.key)
+            yield ConflictingZone(unit, zone_class, manifest, get_stored_class(context, zone_class))
 
 
 def _get_manifest(
@@ -194,7 +213,7 @@ def _get_manifest(
 
 class PublishAction(Enum):
     IGNORE = auto()  # managed by another controller
-    WAIT = auto()  # ZoneUnit parts or ZoneClass parameters are not available yet; only renew signatures
+    WAIT = auto()  # the ZoneUnit or ZoneClass is not available yet, or cannot be published; only renew signatures
     FINALIZE = auto()  # being deleted
     CONFLICT = auto()  # another Zone owns the domain; publish nothing
     FREEZE = auto()  # keep the last snapshot and apply only deletions
@@ -219,7 +238,14 @@ class PublishDecision:
     dnssec: DnssecPolicy | None = None
 
 
-AgeKey = tuple[str, bool, ObjectKey]
+@dataclass(frozen=True, slots=True, order=True)
+class _AgeKey:
+    """The order of Zones by creation time. Timestamps have one-second resolution, so the published Zone wins a tie."""
+
+    created: str
+    unpublished: bool
+    zone: ObjectKey
+
 
 FROZEN: Final = "Updates to the zone are paused"
 
@@ -229,7 +255,7 @@ def decide_publication(view: HostedView, binding: ProviderBinding) -> PublishDec
         case ZoneUnitPhase.IGNORE:
             return PublishDecision(PublishAction.IGNORE)
         case ZoneUnitPhase.WAIT:
-            return PublishDecision(PublishAction.WAIT, header=_published_header(view))
+            return keep_published(view)
         case ZoneUnitPhase.FINALIZE:
             return PublishDecision(PublishAction.FINALIZE)
     main = view.main
@@ -273,6 +299,11 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
     )
 
 
+def keep_published(view: HostedView) -> PublishDecision:
+    """Return the decision to publish nothing new, but to keep the published records signed."""
+    return PublishDecision(PublishAction.WAIT, header=_published_header(view))
+
+
 def _freeze(view: HostedView, accepted: ConditionResult, programmed: ConditionResult) -> PublishDecision:
     """Freeze the zone, keeping its published header so that deletions can still be published."""
     return PublishDecision(PublishAction.FREEZE, accepted, programmed, _published_header(view))
@@ -286,28 +317,36 @@ def _published_header(view: HostedView) -> ZoneHeader | None:
 
 
 def _find_domain_owner(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -> ObjectKey | None:
-    """Return the oldest published or publishable Zone for the domain, or None if that is this Zone."""
+    """Return the oldest Zone that competes for the domain, or None if that is this Zone."""
     own = _age_key(main, published=view.manifest is not None)
-    older = [age for age in _conflicting_zone_ages(view, binding) if age < own]
-    return min(older)[-1] if older else None
+    ages = (_age_key(each.unit, published=each.manifest is not None) for each in _competitors(view, binding))
+    oldest = min(ages, default=own)
+    return oldest.zone if oldest < own else None
 
 
-def _conflicting_zone_ages(view: HostedView, binding: ProviderBinding) -> Iterator[AgeKey]:
-    for conflicting in view.conflicting_zones:
-        unit, zone_class = conflicting.unit, conflicting.zone_class
-        if not is_managed_unit(unit, zone_class, binding):
+def find_replacement(view: HostedView, binding: ProviderBinding) -> ConflictingZone | None:
+    """Return the Zone that is taking over the domain of a terminating one, if there is one."""
+    competitors = list(_competitors(view, binding))
+    if not any(_replaces(each.unit, view.parts[0]) for each in competitors):
+        return None
+    return min(competitors, key=lambda each: _age_key(each.unit, published=each.manifest is not None))
+
+
+def _competitors(view: HostedView, binding: ProviderBinding) -> Iterator[ConflictingZone]:
+    """Yield the other hosted Zones for the domain that are published or can be. A terminating Zone gives way."""
+    for other in view.conflicting_zones:
+        if other.unit.deleting or not is_managed_unit(other.unit, other.zone_class, binding):
             continue
-        publishable = (
-            zone_class is not None
-            and not unit.deleting
-            and evaluate_zone_class(
-                conflicting.stored_class or zone_class, view.provider, binding, evaluate_parameters
-            ).condition.accepted
-        )
-        if conflicting.published or publishable:
-            yield _age_key(unit, published=conflicting.published)
+        if other.manifest is not None or _has_accepted_class(other, view.provider, binding):
+            yield other
 
 
-def _age_key(unit: ZoneUnit, *, published: bool) -> AgeKey:
-    """Order by creation time. Timestamps have one-second resolution, so the published zone wins a tie."""
-    return unit.meta.creation_timestamp, not published, unit.spec.zone.ref.key
+def _has_accepted_class(zone: ConflictingZone, provider: Provider | None, binding: ProviderBinding) -> bool:
+    if zone.zone_class is None:
+        return False
+    evaluation = evaluate_zone_class(zone.stored_class or zone.zone_class, provider, binding, evaluate_parameters)
+    return evaluation.condition.accepted
+
+
+def _age_key(unit: ZoneUnit, *, published: bool) -> _AgeKey:
+    return _AgeKey(unit.meta.creation_timestamp, not published, unit.spec.zone.ref.key)

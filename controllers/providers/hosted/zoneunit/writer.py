@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,8 +19,8 @@ from controllers.runtime.writes import Patch, send_patch
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef, Source
-from zonemodel.snapshot import Snapshot, SnapshotError, assemble
+from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Page, PageRef, Source
+from zonemodel.snapshot import MissingPages, Snapshot, SnapshotError, assemble, record_sets_digest
 
 _log = structlog.get_logger(__name__)
 
@@ -35,6 +36,23 @@ class ManifestPlan:
     soa_signatures: Sequence[str]
 
 
+@dataclass(frozen=True, slots=True)
+class DamagedSnapshot:
+    """What remains of a snapshot that lacks pages or does not match its digest."""
+
+    record_sets: tuple[HostedRecordSet, ...]
+
+    @classmethod
+    def salvage(cls, spec: HostedZoneSpec, pages: Mapping[str, Page]) -> DamagedSnapshot:
+        """Collect the record sets of the pages that match their digests."""
+        record_sets: list[HostedRecordSet] = []
+        for ref in spec.pages:
+            page = pages.get(ref.name)
+            if page is not None and record_sets_digest(page.record_sets) == ref.digest:
+                record_sets += page.record_sets
+        return cls(tuple(record_sets))
+
+
 class HostedZoneWriter:
     """API operations on HostedZones. Failures raise KubeError."""
 
@@ -45,8 +63,8 @@ class HostedZoneWriter:
         """Fetch a HostedZone including its record sets, or raise NotFound."""
         return await self._client.get(HOSTED_ZONES, name=key.name, namespace=key.namespace)
 
-    async def fetch_snapshot(self, manifest: ManifestObject) -> Snapshot | None:
-        """Fetch a manifest's snapshot, or return None if it is damaged. Raises Conflict if the manifest has changed."""
+    async def fetch_snapshot(self, manifest: ManifestObject) -> Snapshot | DamagedSnapshot:
+        """Fetch a manifest's snapshot. Raises Conflict if the manifest has changed."""
         key = manifest.meta.key
         try:
             spec = await self._fetch_spec(key)
@@ -54,17 +72,22 @@ class HostedZoneWriter:
             raise Conflict(f"HostedZone {key} was deleted") from error
         if spec.digest != manifest.spec.digest:
             raise Conflict(f"HostedZone {key} has changed")
-        try:
-            pages: dict[str, Page] = {}
-            for ref in spec.pages:
+
+        pages: dict[str, Page] = {}
+        for ref in spec.pages:
+            with suppress(NotFound):
                 page = (await self._fetch_spec(ObjectKey(key.namespace, ref.name))).page
                 if page is not None:
                     pages[ref.name] = page
+        try:
             snapshot = assemble(spec, pages)
-        except (NotFound, SnapshotError) as error:
-            _log.warning("Published snapshot is incomplete", zone=str(key), error=str(error))
-            return None
-        return snapshot if isinstance(snapshot, Snapshot) else None
+        except SnapshotError as error:
+            _log.warning("Published snapshot is invalid", zone=str(key), error=str(error))
+            return DamagedSnapshot.salvage(spec, pages)
+        if isinstance(snapshot, MissingPages):
+            _log.warning("Published snapshot is incomplete", zone=str(key), missing=len(snapshot.names))
+            return DamagedSnapshot.salvage(spec, pages)
+        return snapshot
 
     async def _fetch_spec(self, key: ObjectKey) -> HostedZoneSpec:
         return HostedZoneSpec.model_validate((await self.fetch(key))["spec"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import count, islice
 from typing import Any
 
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -11,8 +12,9 @@ from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, Des
 from controllers.providers.hosted.zoneunit.view import ManifestObject, parse_hosted_object
 from controllers.providers.shared.view import ItemCache
 from kube.objects import ObjectKey
-from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM
+from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, item
 from zonemodel.name import Fqdn
+from zonemodel.snapshot import page_index
 
 DOMAIN = Fqdn("example.test")
 NOW = "2026-11-30T12:00:00Z"
@@ -52,6 +54,20 @@ def build_items(*items: dict[str, Any]) -> DesiredRecordSets:
 
 def single_item(item: dict[str, Any]) -> DesiredRecordSet:
     return build_items(item)[0]
+
+
+def text_item(name: str, *values: str, **more: Any) -> dict[str, Any]:
+    """Build a ZoneUnit item of type TXT."""
+    found = item(name, type="TXT", txt={"values": list(values)}, **more)
+    del found["a"]
+    return found
+
+
+def colliding_texts(number: int, character: str = "x") -> list[dict[str, Any]]:
+    """Build TXT items of 60 KB whose names share a page for every page count up to 512."""
+    names = (name for each in count() if page_index(name := f"t{each}", 512) == 0)
+    values = [f"{each:02}{character * 3998}" for each in range(15)]
+    return [text_item(name, *values) for name in islice(names, number)]
 
 
 def zone_class(**spec: Any) -> ZoneClass:

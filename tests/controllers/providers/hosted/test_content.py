@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from controllers.providers.hosted.zoneunit.content import (
+    MAX_TYPES_PER_NAME,
     Disposition,
     Restrictions,
     build_content,
+    desired_entries,
     needs_published,
     reject_dangling_replacements,
 )
-from controllers.providers.hosted.zoneunit.snapshot import DEFAULT_TTL_S, RecordKey
+from controllers.providers.hosted.zoneunit.snapshot import DEFAULT_TTL_S, DesiredRecordSets, RecordKey, SnapshotEntries
+from controllers.providers.hosted.zoneunit.status import PENDING
+from controllers.providers.shared.dangling import DANGLING_TARGET
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, single_item
 from tests.controllers.providers.hosted.harness import item
 from zonemodel.name import OwnerName
@@ -127,6 +132,10 @@ def test_previous_snapshot_is_needed_only_when_updates_are_blocked(
         (item("www", type="MX"), "mx is missing"),
         (item("www", "1.2.3"), "a: Expected 4 octets in '1.2.3'"),
         (item("w" * 64), "a: "),
+        (
+            item("www", type="TYPE300", a=None, rdata=["\\# 1" + " " * 600_000 + "00"]),
+            "rdata: must fit in 524288 bytes",
+        ),
         (item(".".join(["w" * 62] * 4)), "octets in wire format"),
         (
             item("www", type="TXT", txt={"values": [f"{n:02}{'x' * 3998}" for n in range(17)]}),
@@ -191,3 +200,74 @@ def test_cname_replaces_addresses_only_if_it_can_resolve(target: str) -> None:
     entries = build_content(reject_dangling_replacements((items,), {WWW: OLD}, DOMAIN, HOSTS), {WWW: OLD}, OPEN).entries
     expected = "A" if target in ("missing", "www", "text", "wild") else "CNAME"
     assert [key.type for key in entries if key.name == "www"] == [expected]
+
+
+def typed(kind: str, **more: Any) -> dict[str, Any]:
+    """Build an item at www. Its RecordSet is named after the type."""
+    bodies = {"A": {"addresses": ["192.0.2.7"]}, "AAAA": {"addresses": ["2001:db8::1"]}, "CNAME": {"target": "x.test"}}
+    return item("www", claim=kind.lower(), type=kind, **{"a": None, kind.lower(): bodies[kind], **more})
+
+
+def entries_of(*items: dict[str, Any]) -> SnapshotEntries:
+    return desired_entries([build_items(*items)])
+
+
+CNAME = entries_of(typed("CNAME"))
+OLD_CNAME = single_item(typed("CNAME", deletionRequested=True))
+VALID_A, VALID_AAAA = single_item(typed("A")), single_item(typed("AAAA"))
+INVALID_A = replace(VALID_A, entry=None, error="invalid")
+UNRESOLVED_A = replace(INVALID_A, unresolved=PENDING)
+EMPTY_AAAA = replace(VALID_AAAA, entry=None)
+
+
+@pytest.mark.parametrize(
+    ("items", "types", "blocker"),
+    [
+        ((OLD_CNAME, INVALID_A, VALID_AAAA), ["AAAA"], None),
+        ((OLD_CNAME, INVALID_A, EMPTY_AAAA), ["CNAME"], "a"),
+        ((OLD_CNAME, EMPTY_AAAA), [], None),
+        ((UNRESOLVED_A,), ["CNAME"], None),
+        ((UNRESOLVED_A, VALID_AAAA), ["AAAA"], None),
+        ((replace(UNRESOLVED_A, source=single_item(typed("A", allowed=False)).source),), [], None),
+        ((INVALID_A,), [], None),
+    ],
+)
+def test_cname_stays_only_while_nothing_can_take_its_place(
+    items: DesiredRecordSets, types: list[str], blocker: str | None
+) -> None:
+    content = build_content([items], CNAME, OPEN)
+    assert [key.type for key in content.entries] == types
+    assert [each.name for each in content.blockers.values()] == ([blocker] if blocker else [])
+
+
+def test_deletion_of_unpublished_records_does_not_wait() -> None:
+    assert not build_content([(OLD_CNAME, INVALID_A)], {}, OPEN).blockers
+
+
+def test_disallowed_replacement_keeps_records_that_are_its_own() -> None:
+    items = build_items(item("www", deletionRequested=True), typed("A", allowed=False))
+    published = entries_of(typed("A"))
+    assert build_content([items], published, OPEN).entries == published
+
+
+def test_frozen_zone_deletes_a_cname_that_has_no_replacement() -> None:
+    assert build_content([(OLD_CNAME,)], CNAME, FROZEN).entries == {}
+
+
+def test_invalid_record_does_not_make_a_cname_target_resolve() -> None:
+    cname = typed("CNAME", cname={"target": f"host.{DOMAIN}"})
+    items = build_items(item("www", deletionRequested=True), cname, item("host", "256.0.0.1"))
+    ((_, checked, _),) = reject_dangling_replacements((items,), entries_of(item("www")), DOMAIN, OPEN)
+    assert checked.error == DANGLING_TARGET
+
+
+def test_only_the_highest_types_fail_at_a_crowded_name() -> None:
+    codes = range(1000, 1000 + MAX_TYPES_PER_NAME)
+    unusual = [item("www", claim=f"t{code}", type=f"TYPE{code}", a=None, rdata=["\\# 1 00"]) for code in codes]
+    items = build_items(*unusual, item("www"), item("mail"))
+    content = build_content([items], entries_of(*unusual), OPEN)
+    failed = {each.key.name: found for each, found in zip(items, content.dispositions[0], strict=True)}
+    assert {name: found for name, found in failed.items() if found is not Disposition.SERVED} == {
+        f"t{codes[-1]}": Disposition.TOO_MANY_TYPES
+    }
+    assert len(content.entries) == MAX_TYPES_PER_NAME + 1

@@ -6,6 +6,7 @@ from typing import Any
 
 from controllers.api.group import ZONE_UNITS
 from kube.objects import ObjectKey
+from tests.controllers.providers.hosted.builders import colliding_texts
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
 
 ZONE = ObjectKey(TEAM, "zone")
@@ -147,3 +148,14 @@ async def test_zone_deletion_finalizes_all_parts(env: Harness) -> None:
     await env.delete_unit("zone.part-1")
     assert await env.hosted("zone") is None
     assert not await env.pages()
+
+
+async def test_names_that_share_a_page_do_not_stop_the_zone(env: Harness) -> None:
+    large = colliding_texts(30)
+    await env.start_servers("ns-a")
+    await env.zone_class()
+    await env.unit("zone", [item("www")], parts=(1, 2, 3))
+    for part in (1, 2, 3):
+        await env.unit("zone", large[part - 1 :: 3], part=part)
+    await env.wait_until(lambda: env.is_programmed("zone", "www"))
+    assert len(env.servers["ns-a"].records(ZONE)) == 31

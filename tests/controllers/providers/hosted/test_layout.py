@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from controllers.providers.hosted.zoneunit.content import desired_entries
-from controllers.providers.hosted.zoneunit.layout import SnapshotLayout, build_layout, infer_page_count
-from tests.controllers.providers.hosted.builders import DOMAIN, build_items, header
-from tests.controllers.providers.hosted.harness import item
+from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
+from controllers.providers.hosted.zoneunit.snapshot import MAX_ENTRY_BYTES, stored_bytes
+from tests.controllers.providers.hosted.builders import DOMAIN, build_items, colliding_texts, header, text_item
 from tests.effort import effort
 from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef
 from zonemodel.snapshot import Snapshot, assemble
@@ -23,9 +26,7 @@ def layout_of(items: list[dict[str, Any]], count: int = 0, before: SnapshotLayou
 
 
 def text(number: int, word: str = "") -> dict[str, Any]:
-    found = item(f"t{number}", type="TXT", txt={"values": [f"{word}{BULK}"]})
-    del found["a"]
-    return found
+    return text_item(f"t{number}", f"{word}{BULK}")
 
 
 def reassembled(layout: SnapshotLayout) -> Snapshot:
@@ -78,3 +79,44 @@ def test_edit_changes_only_one_page() -> None:
 
 def test_empty_zone_has_valid_snapshot() -> None:
     assert list(reassembled(layout_of([])).record_sets) == []
+
+
+def size_in_etcd(page: PagePlan) -> int:
+    """Return the size of a page's record sets as Go's encoding/json writes them."""
+    text = b"".join(entry.json for entry in page.entries).decode()
+    return len(re.sub("[<>&\u2028\u2029]", lambda found: f"\\u{ord(found[0]):04x}", text).encode())
+
+
+@pytest.mark.parametrize(("character", "per_page"), [("x", 4), ("<", 1), (">", 1), ("&", 1)])
+def test_names_that_share_a_bucket_cannot_overflow_a_page(character: str, per_page: int) -> None:
+    items = colliding_texts(12, character)
+    layout = layout_of(items)
+    assert [len(page.entries) for page in layout.pages] == [per_page] * (12 // per_page)
+    assert max(map(size_in_etcd, layout.pages)) <= MAX_ENTRY_BYTES
+    assert {each.name for each in reassembled(layout).record_sets} == {each["name"] for each in items}
+
+
+def test_stored_size_includes_the_escapes_of_the_api_server() -> None:
+    (page,) = layout_of([text_item("t", *(f"{each}<a&b>\u2028\u2029é" * 100 for each in range(20)))]).pages
+    assert sum(stored_bytes(entry.json) for entry in page.entries) == size_in_etcd(page)
+
+
+def test_split_bucket_is_updated_like_any_other() -> None:
+    items = colliding_texts(12)
+    before = layout_of(items)
+    after = layout_of(items[:-5], before.page_count, before)
+    assert after == layout_of(items[:-5], before.page_count)
+    assert after.pages[0] == before.pages[0]
+    assert len(after.pages) == 2
+
+
+def test_unchanged_entries_reuse_the_layout_unless_the_header_changes() -> None:
+    before = layout_of([text(1)])
+    assert build_layout("zone", header(), before.entries, 0, before) is before
+    changed = replace(header(), name_servers=())
+    assert build_layout("zone", changed, before.entries, 0, before).digest != before.digest
+
+
+def test_pages_of_another_count_are_not_reused() -> None:
+    items = [text(number) for number in range(20)]
+    assert layout_of(items, 4, layout_of(items, 8)) == layout_of(items, 4)

@@ -9,6 +9,7 @@ import pytest
 
 from controllers.api.condition import ZONE_REASONS, ConditionType
 from controllers.api.provider import Provider, parse_provider
+from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.config import BINDING
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.providers.hosted.zoneunit.view import (
@@ -17,8 +18,10 @@ from controllers.providers.hosted.zoneunit.view import (
     PublishAction,
     PublishDecision,
     decide_publication,
+    find_replacement,
 )
 from tests.controllers.providers.hosted.builders import KEY, manifest, unit, zone_class
+from tests.controllers.providers.hosted.harness import TEAM
 from zonemodel.hosted_zone import SOA
 
 OTHER = {"controllerName": "other.example/controller"}
@@ -165,10 +168,10 @@ EARLIER, SAME, LATER = "2026-10-31T00:00:00Z", "2026-11-01T00:00:00Z", "2026-11-
 def test_oldest_publishable_zone_wins_domain(
     created: str, name: str, competitor: dict[str, Any], own_published: bool, loses: bool
 ) -> None:
+    published = manifest() if competitor.get("published") else None
     other = ConflictingZone(
-        unit(name=name, creationTimestamp=created), competitor.get("zone_class", zone_class()), False
+        unit(name=name, creationTimestamp=created), competitor.get("zone_class", zone_class()), published
     )
-    other = replace(other, published=competitor.get("published", False))
     decision = decide(view(conflicting_zones=(other,), manifest=manifest() if own_published else None))
     assert (decision.action is PublishAction.CONFLICT) is loses
     if loses:
@@ -176,13 +179,39 @@ def test_oldest_publishable_zone_wins_domain(
         assert f"team/{name}" in decision.programmed.message
 
 
-def test_terminating_zone_keeps_domain_until_unpublished() -> None:
+def test_terminating_zone_gives_up_its_domain() -> None:
     terminating = unit(name="older", creationTimestamp=EARLIER, deletionTimestamp=LATER)
-    assert (
-        decide(view(conflicting_zones=(ConflictingZone(terminating, zone_class(), True),))).action
-        is PublishAction.CONFLICT
-    )
-    assert (
-        decide(view(conflicting_zones=(ConflictingZone(terminating, zone_class(), False),))).action
-        is PublishAction.SERVE
-    )
+    other = ConflictingZone(terminating, zone_class(), manifest())
+    assert decide(view(conflicting_zones=(other,))).action is PublishAction.SERVE
+
+
+def zone_in(namespace: str, moved_from: str | None = None, **more: Any) -> ZoneUnit:
+    zone = unit().spec.zone.dump() | {"ref": {"namespace": namespace, "name": "new"}}
+    if moved_from:
+        zone["movedFrom"] = {"namespace": TEAM, "name": moved_from}
+    return unit(name="new", namespace=namespace, spec={"zone": zone}, **more)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "replaces"),
+    [
+        (deleting(), zone_in(TEAM), True),
+        (deleting(), zone_in("other", moved_from="zone"), True),
+        (deleting(), zone_in("other"), False),
+        (deleting(), zone_in("other", moved_from="third"), False),
+        (deleting(), zone_in(TEAM, deletionTimestamp=LATER), False),
+        (unit(), zone_in(TEAM), False),
+    ],
+    ids=["renamed", "moved", "stranger", "moved-from-elsewhere", "both-terminating", "neither-terminating"],
+)
+def test_only_a_renamed_or_moved_zone_replaces_a_terminating_one(old: ZoneUnit, new: ZoneUnit, replaces: bool) -> None:
+    published, waiting = manifest(), ConflictingZone(new, zone_class(), None)
+    from_old = view(parts=(old,), manifest=published, conflicting_zones=(waiting,))
+    from_new = view(parts=(new,), conflicting_zones=(ConflictingZone(old, zone_class(), published),))
+    assert find_replacement(from_old, BINDING) == (waiting if replaces else None)
+    assert from_new.replaced_manifest == (published if replaces else None)
+
+
+def test_zone_that_cannot_be_published_is_no_replacement() -> None:
+    waiting = ConflictingZone(zone_in(TEAM), zone_class(parameters={}), None)
+    assert find_replacement(view(parts=(deleting(),), conflicting_zones=(waiting,)), BINDING) is None

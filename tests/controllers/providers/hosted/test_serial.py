@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
+from typing import Any
 
-from controllers.providers.hosted.zoneunit.serial import SerialAllocator
+import pytest
+
+from controllers.providers.hosted.zoneunit.serial import SerialAllocator, supersedes
+from tests.controllers.providers.hosted.builders import manifest, report
 
 START = datetime(2026, 11, 30, 12, tzinfo=UTC)
 START_S = int(START.timestamp())
@@ -53,3 +57,58 @@ def test_serials_behind_clock_are_pruned() -> None:
         clock.passed_s = number
         serials.next(f"{number}.test", None)
     assert len(serials) <= 2
+
+
+@pytest.mark.parametrize(
+    ("lead_s", "previous", "offset"),
+    [(3600, None, None), (3601, None, 3601), (10_000, 9000, 9000), (10_000, 5000, 10_000), (0, 5000, 5000)],
+)
+def test_offset_records_only_forward_jumps(lead_s: int, previous: int | None, offset: int | None) -> None:
+    assert SerialAllocator(Clock()).offset(START_S + lead_s, previous) == offset
+
+
+PUBLISHED = "sha256:" + "0" * 64
+
+
+@pytest.mark.parametrize(
+    ("changes", "discarded"),
+    [
+        ({}, 50),
+        ({"digest": PUBLISHED}, 50),
+        ({"serial": 10}, 10),
+        ({"serial": 10, "digest": PUBLISHED}, None),
+        ({"serial": 9}, None),
+        ({"state": "Serving"}, None),
+        ({"observedGeneration": 0}, None),
+        ({"digest": ""}, None),
+    ],
+)
+def test_rejection_reveals_a_discarded_serial(changes: dict[str, Any], discarded: int | None) -> None:
+    rejection = report("ns", "later", state="Rejected") | {"serial": 50} | changes
+    assert SerialAllocator(Clock()).discarded_serial(manifest(rejection, serial=10), recovered=False) == discarded
+
+
+@pytest.mark.parametrize(
+    ("recovered", "spec", "discarded"),
+    [
+        (True, {}, START_S),
+        (True, {"serialOffset": 7}, START_S + 7),
+        (True, {"serial": START_S + 9}, START_S + 9),
+        (True, {"transfer": {}}, None),
+        (True, {"serial": None}, None),
+        (False, {}, None),
+    ],
+)
+def test_secondaries_may_know_serials_from_before_a_restart(
+    recovered: bool, spec: dict[str, Any], discarded: int | None
+) -> None:
+    found = manifest(**{"serial": START_S - 60, "transfer": {"allow": ["192.0.2.1"]}, **spec})
+    assert SerialAllocator(Clock()).discarded_serial(found, recovered=recovered) == discarded
+
+
+@pytest.mark.parametrize(
+    ("new", "old", "expected"),
+    [(2, 1, True), (1, 1, False), (1, 2, False), (0, 2**32 - 1, True), (None, 1, False), (1, None, True)],
+)
+def test_manifest_supersedes_one_with_a_lower_serial(new: int | None, old: int | None, expected: bool) -> None:
+    assert supersedes(manifest(serial=new), manifest(serial=old)) is expected
