@@ -11,8 +11,9 @@ import signal
 import sys
 import urllib.error
 import urllib.request
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -29,7 +30,6 @@ from tools.polling import poll_until
 from tools.ports import free_port
 from tools.process import ManagedProcess
 
-ENTRY: Final = (sys.executable, "-m", "cli.main")
 MANAGER: Final = "manager-0"
 ONLY_UP: Final = frozenset({"--route53", "--cloudflare", "--external"})
 """Flags of `up` that are dropped because the chart already enables every provider."""
@@ -93,6 +93,23 @@ class ClusterProduct(Product):
         self._programs[0].start()
         poll_until(self._is_ready, "the manager to become ready", START_TIMEOUT_S)
 
+    @contextmanager
+    def roll_out(self) -> Iterator[None]:
+        """Restart with the current entry point and manifests: the manager before the block, the others after it."""
+        old_manager, *old_servers = self._programs
+        old_manager.stop()
+        try:
+            self.join()
+            self._programs[0].start()
+            poll_until(self._is_leader, "the manager to become the leader", START_TIMEOUT_S)
+            yield
+        finally:
+            for each in old_servers:
+                each.stop()
+        for each in self._programs[1:]:
+            each.start()
+        poll_until(self._is_ready, "the name server to become ready", START_TIMEOUT_S)
+
     def logged_errors(self) -> str:
         return "".join(each.logged_errors() for each in self._programs)
 
@@ -121,11 +138,11 @@ class ClusterProduct(Product):
             dns_port, http_port = free_port(), free_port()
             self._http_ports.append(http_port)
             servers.append(f"--update-gateway=localhost:{dns_port}")
-            command = [*ENTRY, *installation.update_gateway_args(dns_port, http_port)]
+            command = [*self.entry, *installation.update_gateway_args(dns_port, http_port)]
             gateways.append(ManagedProcess(command, folder / "update-gateway.log"))
         self._programs = [
-            ManagedProcess([*ENTRY, *self._manager_args], self.log, self._environment),
-            ManagedProcess([*ENTRY, *servers], folder / "server.log"),
+            ManagedProcess([*self.entry, *self._manager_args], self.log, self._environment),
+            ManagedProcess([*self.entry, *servers], folder / "server.log"),
             *gateways,
         ]
 

@@ -1,0 +1,83 @@
+"""Upgrade a Helm release of the previous version on a real control plane (docs/guides/backup-and-upgrade.md)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+from kube.config import connect
+from tests.cluster.conftest import programs as programs
+from tests.cluster.installation import DNSSEC
+from tests.cluster.product import ClusterProduct
+from tests.cluster.test_release import Release, for_any_server
+from tests.helm.chart import only_providers
+from tests.product.product import ENTRY
+from tests.upgrade.previous import extract_previous_version
+from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
+from tools.chart import helm
+from tools.control_plane import ControlPlane
+
+SETTINGS = (
+    *only_providers("hosted", "route53", "cloudflare"),
+    DNSSEC,
+    "updateGateway.enabled=true",
+    "endpoint.ingressSource.enabled=true",
+)
+
+
+class PreviousRelease(Release):
+    """Starts with the previous chart. `manifests` follows what Helm has installed, so the processes get its arguments."""
+
+    def __init__(self, plane: ControlPlane, previous_chart: Path) -> None:
+        super().__init__(plane)
+        self.older = for_any_server(previous_chart, plane.folder / "previous")
+
+    def put(self, chart: Path) -> None:
+        self.helm.ok("install", "dns-api", str(chart), "--timeout=60s", *(f"--set={each}" for each in SETTINGS))
+        self._read_manifests()
+
+    def upgrade(self) -> None:
+        crds = helm("show", "crds", str(self.chart)).stdout
+        self.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=crds)
+        self.helm.ok("upgrade", "dns-api", str(self.chart), "--reset-then-reuse-values", "--timeout=60s")
+        self._read_manifests()
+
+    def _read_manifests(self) -> None:
+        self.manifests = [each for each in yaml.safe_load_all(self.helm.ok("get", "manifest", "dns-api")) if each]
+
+
+@pytest.mark.slow
+async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(
+    programs: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # The audit of all suites is compared with the current RBAC rules, which need not allow the previous version's requests.
+    monkeypatch.delenv("DNS_API_KUBE_AUDIT", raising=False)
+    previous = extract_previous_version(tmp_path / "previous")
+    with serve_clouds() as clouds:
+        product = ClusterProduct(tmp_path, programs, options=cloud_options(clouds), installation=lambda _: release)
+        release = PreviousRelease(product.plane, previous.chart)
+        product.entry = previous.entry
+        try:
+            product.start()
+            async with connect(product.kubeconfig) as client:
+                scenario = Scenario(product, client, clouds, tmp_path)
+                await scenario.populate(previous.entry)
+                before, serials = await scenario.read_state(), scenario.serials()
+
+                # Old pods keep running for a while with the new CRDs and roles.
+                release.upgrade()
+                await scenario.reconcile_every_zone()
+                product.entry = ENTRY
+                with product.roll_out():
+                    await scenario.reconcile_every_zone()  # The new manager publishes to the old name server.
+                    assert await scenario.read_state() == before
+
+                assert await scenario.read_state() == before
+                assert all(new >= old for new, old in zip(scenario.serials(), serials, strict=True))
+                await scenario.check_everything_still_works()
+                assert product.logged_errors() == ""
+                await scenario.check_old_backup_restores()
+        finally:
+            product.stop()
