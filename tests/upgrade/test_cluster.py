@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from controllers.core.webhook.manifests import SECRET_NAME
 from kube.config import connect
 from tests.cluster.conftest import programs as programs
 from tests.cluster.installation import DNSSEC
@@ -16,7 +17,7 @@ from tests.helm.chart import only_providers
 from tests.product.product import ENTRY
 from tests.upgrade.previous import extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
-from tools.chart import helm
+from tools.chart import NAMESPACE, helm
 from tools.control_plane import ControlPlane
 
 SETTINGS = (
@@ -37,6 +38,8 @@ class PreviousRelease(Release):
     def put(self, chart: Path) -> None:
         self.helm.ok("install", "dns-api", str(chart), "--timeout=60s", *(f"--set={each}" for each in SETTINGS))
         self._read_manifests()
+        files = (f"--cert={self.certificates.certificate}", f"--key={self.certificates.key}")
+        self.kubectl.ok("create", "secret", "tls", SECRET_NAME, "-n", NAMESPACE, *files)  # As cert-manager would.
 
     def upgrade(self) -> None:
         crds = helm("show", "crds", str(self.chart)).stdout
