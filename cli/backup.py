@@ -132,7 +132,7 @@ async def _read_dnssec_keys(client: Client, zones: Iterable[Object]) -> dict[Obj
         ObjectKey(*each["secret"].split("/")) for each in map(dnssec_status, zones) if "/" in each.get("secret", "")
     }
     found = {}
-    for namespace in {key.namespace for key in required} or {DNSSEC_NAMESPACE}:
+    for namespace in sorted({key.namespace for key in required}) or [DNSSEC_NAMESPACE]:
         with suppress(*(() if required else (Forbidden,))):
             for secret in (await client.list(SECRETS, namespace=namespace, label_selector=DNSSEC_LABEL)).items:
                 found[ObjectKey.parse(secret)] = secret

@@ -167,16 +167,23 @@ class KeyedRateLimiter:
 async def map_concurrently(work: Callable[[T], Awaitable[R]], items: Sequence[T], limit: int) -> list[R]:
     """Process items with up to `limit` workers and return the results in order.
 
-    An error stops its worker, and is raised after the other workers have finished.
+    An error stops its worker. When all workers have finished, the error of the earliest item is raised.
     """
     remaining = enumerate(items)
     results: dict[int, R] = {}
+    errors: dict[int, Exception] = {}
 
     async def worker() -> None:
         for index, item in remaining:  # Workers share the iterator, so each item is processed once.
-            results[index] = await work(item)
+            try:
+                results[index] = await work(item)
+            except Exception as error:  # noqa: BLE001 - raised below
+                errors[index] = error
+                return
 
-    for error in await asyncio.gather(*(worker() for _ in items[:limit]), return_exceptions=True):
-        if error is not None:
-            raise error
+    async with asyncio.TaskGroup() as workers:
+        for _ in items[:limit]:
+            workers.create_task(worker())
+    if errors:
+        raise errors[min(errors)]
     return [results[index] for index in range(len(items))]

@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import re
 import ssl
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Final
@@ -216,6 +218,29 @@ def _fail(message: str) -> typer.Exit:
     return typer.Exit(1)
 
 
+_deferred_warnings: ContextVar[list[str] | None] = ContextVar("deferred_warnings", default=None)
+
+
+@contextmanager
+def defer_warnings() -> Iterator[list[str]]:
+    """Collect the server's warnings for the tasks that the block creates, instead of printing them as they arrive."""
+    headers: list[str] = []
+    token = _deferred_warnings.set(headers)
+    try:
+        yield headers
+    finally:
+        _deferred_warnings.reset(token)
+
+
+def print_warnings(headers: Iterable[str]) -> None:
+    """Print deferred warnings in an order that does not depend on timing."""
+    for header in sorted(headers):
+        _print_warning(header)
+
+
 def _print_warning(header: str) -> None:
     """Print the text of a Warning header such as `299 - "x.io/v1 Thing is deprecated"`."""
+    if (deferred := _deferred_warnings.get()) is not None:
+        deferred.append(header)
+        return
     typer.echo(f"warning: {header.partition(' - ')[2].strip(chr(34)) or header}", err=True)

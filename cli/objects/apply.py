@@ -13,7 +13,14 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import ConnectionFlags, format_api_error, parse_causes, run_with_client
+from cli.api.connection import (
+    ConnectionFlags,
+    defer_warnings,
+    format_api_error,
+    parse_causes,
+    print_warnings,
+    run_with_client,
+)
 from cli.flags import with_option_groups
 from kube.client import Client
 from kube.discovery import Discovery
@@ -96,7 +103,8 @@ async def apply_documents(
             # The oldest object wins a conflict, so the previous winners must have earlier creation timestamps.
             await asyncio.sleep(TIMESTAMP_RESOLUTION_S)
 
-        tasks = [asyncio.create_task(apply_one(document)) for document in stage]
+        with defer_warnings() as warnings:
+            tasks = [asyncio.create_task(apply_one(document)) for document in stage]
         try:
             for task in tasks:
                 yield await task
@@ -104,6 +112,7 @@ async def apply_documents(
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+            print_warnings(warnings)
 
 
 class _Applier:

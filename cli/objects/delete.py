@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
-from enum import Enum
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import groupby
 from typing import Annotated, Final
@@ -34,11 +34,21 @@ from kube.ratelimit import map_concurrently
 MAX_CONCURRENT_DELETES: Final = 16
 
 
-class DeleteResult(Enum):
-    """The outcome of a delete request that requires no waiting."""
+@dataclass(slots=True)
+class StageResult:
+    """The responses to the delete requests of one stage, in the order in which they arrived."""
 
-    DELETED = "deleted"
-    REJECTED = "rejected"
+    gone: set[ObjectRef] = field(default_factory=set)
+    terminating: dict[ObjectRef, str] = field(default_factory=dict)
+    """The UID of each object that finalizers keep."""
+    errors: dict[ObjectRef, str] = field(default_factory=dict)
+
+    def accepted(self, stage: Sequence[ObjectRef]) -> list[ObjectRef]:
+        return [target for target in stage if target in self.gone or target in self.terminating]
+
+    def print_accepted(self, stage: Sequence[ObjectRef]) -> None:
+        for target in self.accepted(stage):
+            typer.echo(f"{target} {'deleted' if target in self.gone else 'deleting'}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,14 +128,14 @@ async def _delete(client: Client, request: DeleteRequest, *, failed: bool) -> in
     deadline = time.monotonic() + request.timeout_s
     stages = await _plan_stages(client, kinds, request)
     for number, stage in enumerate(stages, start=1):
-        outcomes = await map_concurrently(partial(_delete_one, client, request), stage, MAX_CONCURRENT_DELETES)
-        results = dict(zip(stage, outcomes, strict=True))
-        failed |= DeleteResult.REJECTED in results.values()
-        terminating = {target: result for target, result in results.items() if not isinstance(result, DeleteResult)}
+        result = await _delete_stage(client, request, stage)
+        failed |= bool(result.errors)
         if not request.wait:
+            result.print_accepted(stage)
             continue
+        left_s = max(0.0, deadline - time.monotonic())
         remaining = await wait_until(
-            client, list(terminating), DeletionGoal(), max(0.0, deadline - time.monotonic()), terminating
+            client, result.accepted(stage), DeletionGoal(), left_s, result.terminating, gone=result.gone
         )
         if remaining:
             print_unmet(remaining, "is still terminating")
@@ -143,7 +153,7 @@ async def _plan_stages(client: Client, kinds: ResourceMapper, request: DeleteReq
         bare = [resource_arg.kind.ref.plural for resource_arg in args if not resource_arg.name]
         if bare and not request.all_of_kind and not request.selector:
             raise CommandError(f"{bare[0]}: specify object names, a selector with -l, or --all")
-        return [await resolve_objects(client, args, request.namespace, request.selector)]
+        return [list(dict.fromkeys(await resolve_objects(client, args, request.namespace, request.selector)))]
     ordered = sorted(request.documents, key=lambda each: -each.stage)
     return [
         list(dict.fromkeys(_document_ref(kinds, document, request.namespace) for document in stage))
@@ -159,25 +169,37 @@ def _document_ref(kinds: ResourceMapper, document: Document, namespace: str) -> 
     )
 
 
-async def _delete_one(client: Client, request: DeleteRequest, target: ObjectRef) -> DeleteResult | str:
-    """Delete one object. Return its UID if it is still terminating."""
+async def _delete_stage(client: Client, request: DeleteRequest, stage: Sequence[ObjectRef]) -> StageResult:
+    """Send the requests concurrently, and print their errors in the order of `stage`. Raises KubeError."""
+    result = StageResult()
+    try:
+        await map_concurrently(partial(_delete_one, client, request, result), stage, MAX_CONCURRENT_DELETES)
+    except (KubeError, asyncio.CancelledError):
+        result.print_accepted(stage)  # The command ends here, but these deletions have happened.
+        raise
+    finally:
+        for target in stage:
+            if target in result.errors:
+                print_error(result.errors[target])
+    return result
+
+
+async def _delete_one(client: Client, request: DeleteRequest, result: StageResult, target: ObjectRef) -> None:
+    """Delete one object, and add the response to `result`. Raises KubeError if the server is unreachable."""
     ref, (namespace, name) = target.kind.ref, target.key
     try:
         response = await client.delete(ref, namespace=namespace, name=name, propagation=PropagationPolicy.BACKGROUND)
     except NotFound as error:
-        if request.ignore_not_found:
-            return DeleteResult.DELETED
-        print_error(error.message)
-        return DeleteResult.REJECTED
+        if not request.ignore_not_found:
+            result.errors[target] = error.message
+        return
     except KubeError as error:
         if isinstance(error, RetryableError) and not error.code:
             raise
-        print_error("\n  ".join([f"cannot delete {target}:", *format_api_error(error)]))
-        return DeleteResult.REJECTED
+        result.errors[target] = "\n  ".join([f"cannot delete {target}:", *format_api_error(error)])
+        return
     metadata = response.get("metadata") or {}
     if response.get("kind") == "Status" or not metadata.get("deletionTimestamp"):
-        typer.echo(f"{target} deleted")
-        return DeleteResult.DELETED
-    if not request.wait:
-        typer.echo(f"{target} deleting")
-    return str(metadata["uid"])
+        result.gone.add(target)
+    else:
+        result.terminating[target] = str(metadata["uid"])

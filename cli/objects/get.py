@@ -26,6 +26,7 @@ from cli.table import Columns, TableWriter, as_table
 from kube.client import Client
 from kube.discovery import ApiResource
 from kube.errors import Gone, KubeError, RetryableError
+from kube.ratelimit import map_concurrently
 from kube.watch import WatchScope, watch_from
 
 MAX_CONCURRENT_READS: Final = 16
@@ -66,7 +67,11 @@ class GetResult:
     names: tuple[str, ...]
     responses: tuple[dict[str, Any], ...]
     resource_version: str
-    failed: bool
+    errors: tuple[str, ...]
+
+    @property
+    def failed(self) -> bool:
+        return bool(self.errors)
 
     def objects(self) -> Iterator[dict[str, Any]]:
         """Yield the objects in the responses. Not valid for Table responses."""
@@ -82,11 +87,17 @@ async def fetch_all(client: Client, request: GetRequest) -> list[GetResult]:
         selected.setdefault(resource_arg.kind, []).extend([resource_arg.name] if resource_arg.name else [])
     for kind, names in selected.items():
         _validate_request(request, kind, names)
-    return await asyncio.gather(*(fetch(client, request, kind, names) for kind, names in selected.items()))
+    found = await map_concurrently(
+        lambda kind: fetch(client, request, kind, selected[kind]), list(selected), len(selected)
+    )
+    for result in found:
+        for message in result.errors:
+            print_error(message)
+    return found
 
 
 async def fetch(client: Client, request: GetRequest, kind: ApiResource, names: Sequence[str]) -> GetResult:
-    """Fetch one resource type. Permanent errors are printed, and retryable errors are raised."""
+    """Fetch one resource type. Permanent errors are part of the result, and retryable errors are raised."""
     semaphore = asyncio.Semaphore(MAX_CONCURRENT_READS)
 
     async def one(name: str) -> dict[str, Any]:
@@ -94,16 +105,16 @@ async def fetch(client: Client, request: GetRequest, kind: ApiResource, names: S
             return await _fetch_one(client, request, kind, name)
 
     responses = await asyncio.gather(*(one(name) for name in names or [""]), return_exceptions=True)
-    succeeded = []
+    succeeded, errors = [], []
     for response in responses:
         if isinstance(response, KubeError) and not isinstance(response, RetryableError):
-            print_error(response.message)
+            errors.append(response.message)
         elif isinstance(response, BaseException):
             raise response
         else:
             succeeded.append(response)
     version = succeeded[-1]["metadata"].get("resourceVersion", "") if succeeded else ""
-    return GetResult(kind, tuple(names), tuple(succeeded), version, failed=len(succeeded) < len(responses))
+    return GetResult(kind, tuple(names), tuple(succeeded), version, tuple(errors))
 
 
 def with_type_meta(kind: ApiResource, obj: dict[str, Any]) -> dict[str, Any]:
@@ -246,6 +257,8 @@ async def _watch(client: Client, request: GetRequest, printer: ResourcePrinter) 
                     printer.print_change(event.object)
         except Gone:  # The resourceVersion has expired, so relist.
             relisted = await fetch(client, request, found.kind, found.names)
+            for message in relisted.errors:
+                print_error(message)
             version = relisted.resource_version
             for obj in relisted.responses if request.tabular else relisted.objects():
                 printer.print_change(obj)

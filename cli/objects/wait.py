@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field
@@ -74,6 +75,10 @@ class WaitTracker:
     failed: dict[ObjectRef, str] = field(default_factory=dict)
     done: asyncio.Event = field(default_factory=asyncio.Event)
     api_error: str = ""
+    _unprinted: deque[ObjectRef] = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._unprinted = deque(self.pending)
 
     def observe(self, kind: ApiResource, changes: Iterable[ObjectChange]) -> None:
         """Evaluate changed objects. A different UID means that the original object was deleted."""
@@ -82,6 +87,18 @@ class WaitTracker:
             target = ObjectRef(kind, key)
             if target in self.pending:
                 self._evaluate(target, obj)
+        # Objects are printed in the order of the request, whichever finishes first.
+        while self._unprinted and self._unprinted[0] not in self.pending:
+            self._print_if_reached(self._unprinted.popleft())
+
+    def print_remaining(self) -> None:
+        """Print the objects that reached the goal behind one that is still pending."""
+        while self._unprinted:
+            self._print_if_reached(self._unprinted.popleft())
+
+    def _print_if_reached(self, target: ObjectRef) -> None:
+        if target not in self.pending and target not in self.failed:
+            typer.echo(f"{target} {self.goal.label}")
 
     def observe_missing(self, kind: ApiResource, seen: set[ObjectKey], namespace: str) -> None:
         """Treat pending objects that are missing from a full list as deleted."""
@@ -103,8 +120,6 @@ class WaitTracker:
         del self.pending[target]
         if result.terminal:
             self.failed[target] = result.message
-        else:
-            typer.echo(f"{target} {self.goal.label}")
         if not self.pending:
             self.done.set()
 
@@ -115,16 +130,21 @@ async def wait_until(
     goal: Goal,
     timeout_s: float,
     uids: Mapping[ObjectRef, str] | None = None,
+    *,
+    gone: Iterable[ObjectRef] = (),
 ) -> dict[ObjectRef, str]:
     """Wait for the targets, printing progress, and return a reason for each one that did not reach the goal.
 
-    `uids` distinguishes a target from a recreated object with the same name. Raises KubeError if the initial list
-    fails.
+    `uids` distinguishes a target from a recreated object with the same name. `gone` are targets that are known to
+    be deleted. Output and result follow the order of `targets`. Raises KubeError if the initial list fails.
     """
     tracker = WaitTracker(goal, dict.fromkeys(targets, "not seen yet"), uids or {})
-    if not targets:
-        return {}
-    watchers = [asyncio.create_task(_watch(client, scope, kind, tracker)) for kind, scope in _watch_scopes(targets)]
+    for target in gone:
+        tracker.observe(target.kind, [ObjectChange(target.key, None)])
+    if not tracker.pending:
+        return tracker.failed
+    scopes = _watch_scopes(list(tracker.pending))
+    watchers = [asyncio.create_task(_watch(client, scope, kind, tracker)) for kind, scope in scopes]
     progress = asyncio.create_task(_report_progress(tracker))
     ended = asyncio.create_task(tracker.done.wait())
     try:
@@ -133,11 +153,13 @@ async def wait_until(
             if watcher.done():
                 watcher.result()
     finally:
+        tracker.print_remaining()
         for task in (progress, ended, *watchers):
             task.cancel()
         await asyncio.gather(progress, ended, *watchers, return_exceptions=True)
     suffix = f"; the API server is unavailable: {tracker.api_error}" if tracker.api_error else ""
-    return tracker.failed | {target: missing + suffix for target, missing in tracker.pending.items()}
+    unmet = tracker.failed | {target: missing + suffix for target, missing in tracker.pending.items()}
+    return {target: unmet[target] for target in targets if target in unmet}
 
 
 def print_unmet(unmet: Mapping[ObjectRef, str], state: str) -> None:

@@ -364,7 +364,7 @@ def release_command(
 
 async def _load_markers(backend: Backend, names: Iterable[str]) -> tuple[LegacyMarker, ...]:
     """Load the markers for `names`, or all markers if it is empty. Raises FormatError for names outside the zone."""
-    selected = [Fqdn(name.lower().rstrip(".")) for name in names]
+    selected = sorted(Fqdn(name.lower().rstrip(".")) for name in names)
     for name in selected:
         if not fits_zone(name, backend.zone):
             raise FormatError(

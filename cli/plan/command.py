@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Mapping
 from enum import StrEnum
 from typing import Annotated, Any
@@ -22,6 +21,7 @@ from kube.discovery import Discovery
 from kube.documents import Document, DocumentError, read_documents
 from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import map_concurrently
 from kube.timestamp import format_now
 
 
@@ -85,7 +85,7 @@ async def list_objects(client: Client) -> Objects:
     async def one(ref: ResourceRef) -> dict[ObjectKey, dict[str, Any]]:
         return {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
 
-    found = await asyncio.gather(*(one(ref) for ref in PARSERS))
+    found = await map_concurrently(one, list(PARSERS), len(PARSERS))
     return dict(zip(PARSERS, found, strict=True))
 
 

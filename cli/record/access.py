@@ -116,7 +116,7 @@ class Reader:
             listed = await self.list_objects(RECORD_SETS)
         except Forbidden:
             namespaces, published = {key.namespace for key in zones}, list[Manifest]()
-            for namespace in namespaces:
+            for namespace in sorted(namespaces):
                 with nullcontext() if complete else suppress(Forbidden):
                     for unit in await self.list_objects(ZONE_UNITS, namespace):
                         published += _partial_record_sets(unit)

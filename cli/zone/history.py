@@ -129,7 +129,7 @@ async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> Roll
     targets = {change.key: change.old for change in undone}
     sources = {change.key: change.source for each in history.revisions for change in each.changes if change.source}
     objects, readable = dict[ObjectKey, Manifest](), set()
-    for namespace in {key.namespace for key in (*targets, *history.items)}:
+    for namespace in sorted({key.namespace for key in (*targets, *history.items)}):
         with suppress(Forbidden):
             listed = await client.list(RECORD_SETS, namespace=namespace)
             objects |= {ObjectKey.parse(each): each for each in listed.items}

@@ -45,9 +45,9 @@ def test_wait_blocks_until_the_condition_is_met(cli: Cli, domain: str) -> None:
         assert process.running
         cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class()))
         assert process.wait() == 0
-        assert sorted(process.stdout.read_all().splitlines()) == [
-            "recordset.dns.appthrust.io/www Programmed",
+        assert process.stdout.read_all().splitlines() == [
             "zone.dns.appthrust.io/zone Programmed",
+            "recordset.dns.appthrust.io/www Programmed",
         ]
 
 
