@@ -10,7 +10,8 @@ from controllers.manifests import manifests
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.objects import has_condition
-from server.registration import build_endpoint_slice
+from server.config import Address
+from server.registration import build_endpoint_slice, reachable_address
 from standalone.up.config import FIELD_MANAGER, SERVER_NAME, SERVER_SERVICE, SYSTEM_NAMESPACE
 from zonemodel.hosted_zone import GROUP as HOSTED
 
@@ -73,6 +74,18 @@ async def install(client: Client) -> None:
     for manifest in rest:
         ref = await discovery.resolve_kind(manifest["apiVersion"], manifest["kind"])
         await client.apply(ref, dict(manifest), manager=FIELD_MANAGER, force=True)
+
+
+def query_address(listen: Address, api_url: str) -> Address:
+    """Return the address at which clients query a server that listens on `listen`.
+
+    A wildcard address cannot be queried: the reply would come from another address. Whoever reaches the API can also
+    reach the name server at the API's address.
+    """
+    try:
+        return Address(reachable_address(listen.host, api_url), listen.port)
+    except OSError:  # The API uses the other address family.
+        return Address("::1" if ":" in listen.host else "127.0.0.1", listen.port)
 
 
 async def publish_server_endpoint(client: Client, address: str, port: int) -> None:

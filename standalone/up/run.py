@@ -28,7 +28,7 @@ from standalone.apiserver.server import ApiServer
 from standalone.store.data_dir import restrict_to_owner
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.console import SampleQuery, UpConsole, find_sample_query
-from standalone.up.install import demo_manifests, install, publish_server_endpoint
+from standalone.up.install import demo_manifests, install, publish_server_endpoint, query_address
 from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
@@ -122,7 +122,9 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         web_console = await _start_web_console(stack, config, name_server)
         console.print_ready(api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems)
         has_zones = bool((await client.list(ZONES)).items)
-        console.print_examples(name_server.addresses[0], config.kubeconfig, sample, has_zones=has_zones)
+        console.print_examples(
+            query_address(name_server.addresses[0], api.url), config.kubeconfig, sample, has_zones=has_zones
+        )
         await stack.enter_async_context(
             _run_in_background(source.watch(console.print_apply_result, console.print_pruning))
         )
@@ -172,7 +174,7 @@ async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpCo
     name_server = NameServer(replace(config.server, client=client, cache_dir=snapshots))
     await name_server.start()
     stack.push_async_callback(name_server.stop)
-    address = name_server.addresses[0]
+    address = query_address(name_server.addresses[0], client.url)
     await publish_server_endpoint(client, address.host, address.port)
     await stack.enter_async_context(_run_in_background(expire_registrations(client)))
     return name_server

@@ -22,10 +22,13 @@ import dns.rcode
 import pytest
 import yaml
 
+from server.config import Address
+from standalone.up.install import query_address
 from tests.cli.command import ROOT, TIMEOUT_S, Cli, Process, run_process, spawn
 from tests.cli.conftest import Up
 from tests.cli.manifest import config_map, to_yaml
 from tools.polling import poll_until
+from tools.ports import free_port
 
 ANY_PORTS = ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
 
@@ -230,3 +233,26 @@ def test_sighup_reloads_zone_files(tmp_path: Path, environment: dict[str, str]) 
         poll_until(lambda: Cli({}).ok(*query) == "192.0.2.2\n", "the reloaded record")
         process.send_signal(signal.SIGTERM)
         assert process.wait() == 0
+
+
+def test_health_checks_pass_on_a_wildcard_address(tmp_path: Path, environment: dict[str, str]) -> None:
+    args = ["up", "--demo", "--api", "127.0.0.1:0", "--dns", f":{free_port()}", "--data-dir", str(tmp_path / "d")]
+    with spawn(*args, environment=environment) as process:
+        assert "dig @127.0.0.1 " in process.stdout.read_until("dig @")
+        cli = Cli({"KUBECONFIG": str(tmp_path / "d/kubeconfig")})
+        cli.ok("wait", "zone,rrset")
+        cli.ok("verify", "demo")
+        cli.ok("doctor")
+
+
+@pytest.mark.parametrize(
+    ("listen", "api_url", "expected"),
+    [
+        ("192.0.2.53", "https://127.0.0.1:6443", "192.0.2.53"),
+        ("0.0.0.0", "https://127.0.0.1:6443", "127.0.0.1"),
+        ("0.0.0.0", "https://[::1]:6443", "127.0.0.1"),
+        ("::", "https://127.0.0.1:6443", "::1"),
+    ],
+)
+def test_wildcard_is_replaced_with_an_address_that_answers(listen: str, api_url: str, expected: str) -> None:
+    assert query_address(Address(listen, 53), api_url) == Address(expected, 53)
