@@ -19,14 +19,14 @@ import structlog
 import uvloop
 from hypothesis import HealthCheck, settings
 
-from tests.effort import effort
+from tests.effort import SEED, effort
 
-# A busy machine must not fail a property test. Only endurance runs draw new examples, so CI is reproducible.
+# A busy machine must not fail a property test. Only runs with a seed draw new examples, so CI is reproducible.
 settings.register_profile(
     "dns-api",
     max_examples=effort(30, full=200),
     deadline=None,
-    derandomize=bool(effort(1, full=0)),
+    derandomize=SEED is None,
     suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("dns-api")
@@ -39,7 +39,24 @@ MEMORY_FILE_SYSTEM = "/dev/shm"
 MIN_FREE_BYTES = 4 * 2**30
 
 
-def pytest_configure() -> None:
+@pytest.hookimpl(tryfirst=True)  # Hypothesis reads its option in the same hook.
+def pytest_configure(config: pytest.Config) -> None:
+    if SEED is not None:
+        config.option.hypothesis_seed = str(SEED)
+    _use_memory_for_temporary_files()
+
+
+def pytest_report_header() -> list[str]:
+    return [] if SEED is None else [f"To repeat these examples, set DNS_API_SEED={SEED}"]
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Repeat the seed next to the failures. `-q` also hides the header."""
+    for line in pytest_report_header():
+        terminalreporter.write_line(line)
+
+
+def _use_memory_for_temporary_files() -> None:
     """Keep temporary files in memory unless TMPDIR is set, because the API servers sync every write to disk."""
     if "TMPDIR" in os.environ or not os.access(MEMORY_FILE_SYSTEM, os.W_OK):
         return

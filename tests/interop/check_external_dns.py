@@ -1,6 +1,7 @@
 """Compare dns-api with external-dns, and follow the migration guide.
 
 Builds external-dns in .tools unless DNS_API_EXTERNAL_DNS names a binary. The scenario then runs in a network namespace.
+DNS_API_EXTERNAL_DNS_VERSION selects another release, or with `newest` the latest one that the installed Go can build.
 """
 
 from __future__ import annotations
@@ -13,10 +14,14 @@ from pathlib import Path
 
 import pytest
 
+from tests.interop.go_modules import newest_buildable_version
 from tools.process import ROOT
 
-VERSION = "v0.21.0"
-EXTERNAL_DNS = f"sigs.k8s.io/external-dns@{VERSION}"
+MODULE = "sigs.k8s.io/external-dns"
+VERSION = os.environ.get("DNS_API_EXTERNAL_DNS_VERSION") or "v0.21.0"
+if VERSION == "newest":
+    VERSION = newest_buildable_version(MODULE)
+EXTERNAL_DNS = f"{MODULE}@{VERSION}"
 GATEWAY_API = "sigs.k8s.io/gateway-api@v1.5.1"
 
 
@@ -37,6 +42,7 @@ def crd_directory(module: str) -> Path:
 
 @pytest.mark.timeout(5400)
 def test_dns_api_replaces_external_dns() -> None:
+    print(f"Comparing with {EXTERNAL_DNS}")
     # external-dns reads TLSRoute v1alpha2, which only the experimental channel serves.
     channel = crd_directory(GATEWAY_API) / "experimental"
     crds = [

@@ -13,7 +13,7 @@ from server.answer.matcher import Matcher
 from server.plane.factory import has_native
 from server.protocol import wire
 from server.transfer import message_reader
-from tests.effort import effort
+from tests.effort import effort, vary_seed
 from tests.server.fuzzer import TRACED_FILES, build_matcher, check_packet, covered_edges, read_corpus, search
 
 CORPUS = read_corpus()
@@ -72,7 +72,7 @@ def test_native_and_python_matchers_agree_on_corpus() -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_guided_fuzzing_finds_no_failures(matcher: Matcher) -> None:
-    found, tried = search(matcher, CORPUS, SEARCH_S, seed=1)
+    found, tried = search(matcher, CORPUS, SEARCH_S, seed=vary_seed(1))
     assert tried > len(CORPUS), "no mutated packet was tried"
     if not has_native():
         return

@@ -12,7 +12,7 @@ from structlog.testing import CapturingLogger
 from server.plane.factory import has_native
 from server.sources.hosted.content import parse_line
 from server.transfer.message_reader import read_message
-from tests.effort import effort
+from tests.effort import effort, vary_seed
 from tests.server.conftest import ZONES
 from tests.server.test_zone_file_robustness import TOKENS
 from zonemodel.model import encode_canonical
@@ -105,7 +105,7 @@ def test_large_zone_is_corrected_natively_with_warnings(tmp_path: Path, monkeypa
 
 
 def test_mutated_zone_files_match_python(tmp_path: Path) -> None:
-    random, path = Random(0), tmp_path / "zone"
+    random, path = Random(vary_seed(0)), tmp_path / "zone"
     for _ in range(effort(1500, full=40_000)):
         record = f"x 1m IN {random.choice(COMMON)}"
         text = mutate(HEAD, random) + record if random.random() < 0.1 else HEAD + mutate(record, random)
@@ -116,7 +116,7 @@ def test_mutated_zone_files_match_python(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("text", COMMON)
 def test_mutated_transfer_records_match_python(text: str) -> None:
-    random, (code, rdata) = Random(0), to_rdata(text)
+    random, (code, rdata) = Random(vary_seed(0)), to_rdata(text)
     head = struct.pack("!6H", 0, 0, 1, 1, 0, 0) + APEX + bytes(4)
     for number in range(effort(100, full=3000)):
         data = bytearray(rdata)
@@ -132,7 +132,7 @@ def test_mutated_transfer_records_match_python(text: str) -> None:
 
 @pytest.mark.parametrize("text", [each for each in COMMON if RecordType.parse(each.split()[0])])
 def test_mutated_snapshot_lines_match_python(text: str) -> None:
-    random, kind = Random(0), RecordType(text.split()[0])
+    random, kind = Random(vary_seed(0)), RecordType(text.split()[0])
     original = encode_canonical({"name": "x", "ttl": 1, "type": kind, **decode_rrset(kind, [to_rdata(text)[1]])})
     for number in range(effort(100, full=5000)):
         line = mutate(original.decode(), random).replace("\n", "\\n").encode(errors="replace") if number else original

@@ -14,7 +14,7 @@ from pathlib import Path
 import dns.message
 import pytest
 
-from tests.effort import effort
+from tests.effort import effort, vary_seed
 from tests.server.client import framed, read_framed
 from tests.server.packets import mutated_query
 from tests.server.process import ServerProcess, run_server_process
@@ -128,7 +128,7 @@ def assert_healthy(server: ServerProcess) -> None:
 
 
 def test_server_survives_mutated_packets(server: ServerProcess) -> None:
-    fuzz(server, effort(20_000, full=50_000), 45.0, seed=1)
+    fuzz(server, effort(20_000, full=50_000), 45.0, seed=vary_seed(1))
     assert_healthy(server)
 
 
@@ -136,5 +136,5 @@ def test_server_survives_mutated_packets(server: ServerProcess) -> None:
 @pytest.mark.endurance
 @pytest.mark.timeout(1800)
 def test_server_survives_two_million_mutated_packets(server: ServerProcess) -> None:
-    assert fuzz(server, 2_000_000, 1500.0, seed=2) >= 2_000_000
+    assert fuzz(server, 2_000_000, 1500.0, seed=vary_seed(2)) >= 2_000_000
     assert_healthy(server)

@@ -15,7 +15,7 @@ from server.config import ZoneFile
 from server.sources.files import read_zone
 from server.zone.lint import check_zone_file
 from server.zone.validation import InvalidZoneError
-from tests.effort import effort
+from tests.effort import effort, vary_seed
 from tests.server.threaded_server import ThreadedServer, config, run_in_thread
 from zonemodel.zonefile.codec import ZoneFileError
 
@@ -37,7 +37,7 @@ def ask(server: ThreadedServer, name: str, qtype: str) -> dns.message.Message:
 
 
 def test_mutated_records_raise_only_zone_errors(tmp_path: Path) -> None:
-    random, path = Random(0), tmp_path / "zone"
+    random, path = Random(vary_seed(0)), tmp_path / "zone"
     for _ in range(effort(500, full=50_000)):
         tokens = random.choice(LINES).split()
         tokens[random.randrange(len(tokens))] = random.choice(TOKENS)
