@@ -185,6 +185,10 @@ def too_large(message: str) -> ApiError:
     return ApiError(413, "RequestEntityTooLarge", message, {})
 
 
+def unavailable(message: str) -> ApiError:
+    return ApiError(503, "ServiceUnavailable", message)
+
+
 def internal_error(message: str) -> ApiError:
     return ApiError(500, "InternalError", f"Internal error occurred: {message}", {"causes": [{"message": message}]})
 

@@ -22,6 +22,7 @@ from yarl import URL
 from cli.api.conditions import find_condition
 from cli.api.connection import CommandError, format_api_error
 from cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
+from cli.doctor.storage import find_storage_problem
 from cli.record.access import is_partial
 from cli.record.store import summarize_status
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
@@ -141,14 +142,23 @@ class Console:
             self._messages = {self._root + URL(result.path).path: result.message}
             return web.Response(status=303, headers={"Location": self._root + result.path})
         if isinstance(result, Page):
-            return self._render(request, result, form=form, message=self._messages.pop(request.path, ""))
+            message = self._messages.pop(request.path, "")
+            storage_problem = None if result.template == "error" else await self._find_storage_problem()
+            return self._render(request, result, form=form, message=message, storage_problem=storage_problem)
         return result
+
+    async def _find_storage_problem(self) -> str | None:
+        try:
+            return await find_storage_problem(self._cluster.client)
+        except KubeError:
+            return None  # The page has loaded, and the next one reports an outage.
 
     def _error_page(self, error: KubeError) -> Page:
         title, fix = "The request failed", ""
         match error:
             case RetryableError():
-                title, fix = "The API server is unavailable", self._cluster.connection.hint
+                # A server that responds gives its own reason.
+                title, fix = "The API server is unavailable", "" if error.code else self._cluster.connection.hint
             case Unauthorized():
                 title, fix = "Your credentials were rejected", "renew them and restart the console"
             case Forbidden():

@@ -18,6 +18,7 @@ from cli.doctor.installation import (
 )
 from cli.doctor.memory import LowMemoryError, check_free_memory
 from cli.doctor.rbac import check_rbac
+from cli.doctor.storage import check_storage
 from cli.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
 from cli.flags import OutputFormat, OutputFormatOption, print_data
 from cli.record.access import Reader
@@ -48,7 +49,7 @@ def doctor_command(
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
-    """Check API access, CRDs, Providers, webhooks, RBAC, the manager, objects, name servers, delegations and DNSSEC.
+    """Check API access, storage, CRDs, Providers, webhooks, RBAC, the manager, objects, name servers, delegations and DNSSEC.
 
     Exit codes: 0 no check failed; 1 at least one check failed; 2 usage error.
     """
@@ -77,6 +78,7 @@ def doctor_command(
 def build_checks(client: Client, namespace: str, system: str) -> dict[str, Check]:
     reader = Reader(client, namespace)
     return {
+        "storage": lambda: check_storage(client),
         "definitions": lambda: check_crds(client),
         "providers": lambda: check_providers(client),
         "admission": lambda: _as_iterator(check_admission(client, namespace)),

@@ -28,6 +28,7 @@ from standalone.status import (
     not_acceptable,
     path_not_found,
     too_large,
+    unavailable,
 )
 from standalone.store.errors import CommitError, ObjectTooLargeError
 
@@ -167,6 +168,7 @@ class Router:
         self, api: ApiContext, authenticate: Callable[[web.BaseRequest], None], virtual_resources: VirtualResources
     ) -> None:
         self._registry = api.registry
+        self._store = api.store
         self._documents = DiscoveryCache(api.registry)
         self._handlers = ResourceHandlers(api, virtual_resources)
         api.store.add_listener(self._handlers.on_event)
@@ -199,6 +201,8 @@ class Router:
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
         self._authenticate(request)
         await _send_continue(request)
+        if request.path == "/readyz" and (problem := await self._store.find_write_problem()):
+            raise unavailable(f"changes cannot be saved: {problem}")
         path = parse_path(request.rel_url.raw_path)
         resource = None if path is None else self._registry.lookup(path.group, path.version, path.plural)
         if path is None or resource is None:

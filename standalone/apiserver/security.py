@@ -97,7 +97,7 @@ def server_names(host: str) -> frozenset[str]:
 
 
 def create_server_context(authority: CertificateAuthority, directory: Path, names: Iterable[str]) -> ssl.SSLContext:
-    """Return a TLS context with a new certificate for `names`."""
+    """Return a TLS context with a new certificate for `names`, or with the previous one if it cannot be replaced."""
     key = ec.generate_private_key(ec.SECP256R1())
     issuer_id = authority.certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
     certificate = (
@@ -109,7 +109,13 @@ def create_server_context(authority: CertificateAuthority, directory: Path, name
         .sign(authority.key, hashes.SHA256())
     )
     path = directory / "server.pem"
-    write_private(path, _encode_private_key(key) + certificate.public_bytes(serialization.Encoding.PEM) + authority.pem)
+    chain = certificate.public_bytes(serialization.Encoding.PEM) + authority.pem
+    try:
+        write_private(path, _encode_private_key(key) + chain)
+    except DataDirUnusableError:
+        # On a full or read-only disk, the API can still report the fault with the previous certificate.
+        if not path.is_file() or not path.read_bytes().endswith(authority.pem):
+            raise
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(path)
@@ -187,15 +193,16 @@ def load_security_config(host: str, data_dir: Path) -> SecurityConfig:
     Raises:
         DataDirUnusableError: A credential file is invalid or inaccessible.
     """
+    names = server_names(host)
     try:
         authority = load_or_create_ca(data_dir)
         token = _load_token(data_dir / "token")
+        context = create_server_context(authority, data_dir, names)
     except OSError as error:
         raise DataDirUnusableError(
             f"cannot read {error.filename}: {error.strerror}; chown it to the user that runs dns-api"
         ) from error
-    names = server_names(host)
-    return SecurityConfig(token, authority.pem, create_server_context(authority, data_dir, names), names)
+    return SecurityConfig(token, authority.pem, context, names)
 
 
 def _load_token(path: Path) -> str:

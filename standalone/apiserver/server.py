@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import errno
 import ssl
+from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import Any
+from typing import Any, Self
 
 from aiohttp import web
 
@@ -23,6 +24,7 @@ from standalone.apiserver.cleanup.event_ttl import EventTtlController
 from standalone.apiserver.cleanup.garbage_collector import GarbageCollector
 from standalone.apiserver.cleanup.namespace import NamespaceController
 from standalone.apiserver.context import ApiContext
+from standalone.apiserver.handlers import build_error_response
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE, VIRTUAL_VERBS, build_resource
 from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
 from standalone.apiserver.router import MAX_BODY_BYTES, Router
@@ -30,6 +32,7 @@ from standalone.apiserver.security import SecurityConfig, load_security_config
 from standalone.apiserver.virtual import REVIEWS, VirtualHandler, VirtualResource
 from standalone.apiserver.write import create_object
 from standalone.registry import Registry
+from standalone.status import ApiError, unavailable
 from standalone.store.history import DEFAULT_LIMITS, StoreLimits
 from standalone.store.store import Store
 
@@ -52,55 +55,28 @@ class ListenError(OSError):
     """The server cannot bind to its address."""
 
 
-class ApiServer:
-    """A Kubernetes API server backed by a data directory. Usable as an async context manager."""
+Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
-    def __init__(
-        self, data_dir: Path, host: str = "127.0.0.1", port: int = 0, limits: StoreLimits = DEFAULT_LIMITS
-    ) -> None:
+
+class ApiListener(ABC):
+    """The address and credentials of the API. Usable as an async context manager."""
+
+    def __init__(self, data_dir: Path, host: str, port: int) -> None:
         self._data_dir = data_dir
         self._host = host
         self._port = port
-        self._limits = limits
-        self._admission = AdmissionChain()
-        self._virtual_resources = dict(REVIEWS)
-        self._registry: Registry | None = None
         self._security: SecurityConfig | None = None
-        self._store: Store | None = None
-        self._router: Router | None = None
         self._listener: HttpListener | None = None
-        self._controller_tasks: list[asyncio.Task[None]] = []
 
+    @abstractmethod
     async def start(self) -> None:
-        """Open the store and start listening. On failure, cleans up and raises DataDirError or ListenError."""
-        store = self._store = await Store.open(self._data_dir, self._limits)
-        try:
-            definitions = [record.object() for record in store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key)]
-            self._registry = Registry(definitions)
-            api = ApiContext(store, self._registry, self._admission)
-            store.add_listener(api.registry.on_event)
-            await ensure_namespaces(api)
-            self._start_controllers(api)
-            self._security = load_security_config(self._host, self._data_dir)
-            self._router = Router(api, self._authenticate, self._virtual_resources)
-            await self._listen(self._router)
-        except BaseException:
-            await self.stop()
-            raise
+        """Start listening. Raises DataDirError or ListenError."""
 
     async def stop(self) -> None:
-        """Stop listening, close watches, drain in-flight requests and close the store."""
-        if self._router is not None:
-            self._router.close()
+        """Stop listening and drain in-flight requests."""
         if self._listener is not None:
             await self._listener.stop()
-        for task in self._controller_tasks:
-            task.cancel()
-        await asyncio.gather(*self._controller_tasks, return_exceptions=True)
-        self._controller_tasks.clear()
-        if self._store is not None:
-            await self._store.close()
-        self._store = self._router = self._listener = None
+        self._listener = None
 
     @property
     def port(self) -> int:
@@ -125,10 +101,89 @@ class ApiServer:
         context = client_context(cadata=self.security.ca_pem.decode())
         return config_with_token(self.url, self.security.token, context)
 
+    def _tls_context(self) -> ssl.SSLContext | None:
+        return self.security.tls
+
+    def _authenticate(self, request: web.BaseRequest) -> None:
+        self.security.authenticate(request)
+
+    async def _listen(self, handler: Handler) -> None:
+        create_request = partial(web.BaseRequest, loop=asyncio.get_running_loop(), client_max_size=MAX_BODY_BYTES)
+        self._listener = HttpListener(handler, HTTP_LIMITS, self._tls_context(), request_factory=create_request)
+        try:
+            await self._listener.listen(self._host, self._port)
+        except OSError as error:
+            problem = (
+                "is in use by another program"
+                if error.errno == errno.EADDRINUSE
+                else f"cannot be used: {error.strerror}"
+            )
+            raise ListenError(f"address {self._host}:{self._port} {problem}; choose another one with --api") from error
+        self._port = self._listener.port
+
+    async def __aenter__(self) -> Self:
+        await self.start()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self.stop()
+
+
+class ApiServer(ApiListener):
+    """A Kubernetes API server backed by a data directory."""
+
+    def __init__(
+        self, data_dir: Path, host: str = "127.0.0.1", port: int = 0, limits: StoreLimits = DEFAULT_LIMITS
+    ) -> None:
+        super().__init__(data_dir, host, port)
+        self._limits = limits
+        self._admission = AdmissionChain()
+        self._virtual_resources = dict(REVIEWS)
+        self._registry: Registry | None = None
+        self._store: Store | None = None
+        self._router: Router | None = None
+        self._controller_tasks: list[asyncio.Task[None]] = []
+
+    async def start(self) -> None:
+        """Open the store and start listening. On failure, cleans up and raises DataDirError or ListenError."""
+        store = self._store = await Store.open(self._data_dir, self._limits)
+        try:
+            definitions = [record.object() for record in store.records(*CUSTOM_RESOURCE_DEFINITION.storage_key)]
+            self._registry = Registry(definitions)
+            api = ApiContext(store, self._registry, self._admission)
+            store.add_listener(api.registry.on_event)
+            await ensure_namespaces(api)
+            self._start_controllers(api)
+            self._security = load_security_config(self._host, self._data_dir)
+            self._router = Router(api, self._authenticate, self._virtual_resources)
+            await self._listen(self._router.handle)
+        except BaseException:
+            await self.stop()
+            raise
+
+    async def stop(self) -> None:
+        """Stop listening, close watches, drain in-flight requests and close the store."""
+        if self._router is not None:
+            self._router.close()
+        await super().stop()
+        for task in self._controller_tasks:
+            task.cancel()
+        await asyncio.gather(*self._controller_tasks, return_exceptions=True)
+        self._controller_tasks.clear()
+        if self._store is not None:
+            await self._store.close()
+        self._store = self._router = None
+
     @property
     def writes(self) -> Counter[tuple[str, str]]:
         """The number of committed writes since startup, by (group, plural)."""
         return Counter() if self._store is None else Counter(self._store.writes)
+
+    async def find_write_problem(self) -> str | None:
+        """Return why writes fail, or None if they work or the server is stopped."""
+        return None if self._store is None else await self._store.find_write_problem()
 
     def register_admission(
         self,
@@ -165,12 +220,6 @@ class ApiServer:
         validate = self._registry.schema(resource).validate
         self._virtual_resources[resource.api_version, kind] = VirtualResource(handler, validate)
 
-    def _tls_context(self) -> ssl.SSLContext | None:
-        return self.security.tls
-
-    def _authenticate(self, request: web.BaseRequest) -> None:
-        self.security.authenticate(request)
-
     def _start_controllers(self, api: ApiContext) -> None:
         for controller in (GarbageCollector(api), NamespaceController(api), CrdFinalizer(api)):
             api.store.add_listener(controller.on_event)
@@ -178,25 +227,21 @@ class ApiServer:
             self._controller_tasks.append(asyncio.create_task(controller.run()))
         self._controller_tasks.append(asyncio.create_task(EventTtlController(api).run()))
 
-    async def _listen(self, router: Router) -> None:
-        create_request = partial(web.BaseRequest, loop=asyncio.get_running_loop(), client_max_size=MAX_BODY_BYTES)
-        self._listener = HttpListener(router.handle, HTTP_LIMITS, self._tls_context(), request_factory=create_request)
+
+class UnavailableApi(ApiListener):
+    """Answers every authenticated request with 503 and `message`, so that clients learn why there is no API."""
+
+    def __init__(self, data_dir: Path, host: str, port: int, message: str) -> None:
+        super().__init__(data_dir, host, port)
+        self._message = message
+
+    async def start(self) -> None:
+        self._security = load_security_config(self._host, self._data_dir)
+        await self._listen(self._refuse)
+
+    async def _refuse(self, request: web.BaseRequest) -> web.StreamResponse:
         try:
-            await self._listener.listen(self._host, self._port)
-        except OSError as error:
-            problem = (
-                "is in use by another program"
-                if error.errno == errno.EADDRINUSE
-                else f"cannot be used: {error.strerror}"
-            )
-            raise ListenError(f"address {self._host}:{self._port} {problem}; choose another one with --api") from error
-        self._port = self._listener.port
-
-    async def __aenter__(self) -> ApiServer:
-        await self.start()
-        return self
-
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
-    ) -> None:
-        await self.stop()
+            self._authenticate(request)
+        except ApiError as error:
+            return build_error_response(error)
+        return build_error_response(unavailable(self._message))

@@ -11,6 +11,8 @@ from pathlib import Path
 from standalone.store.errors import DataDirInUseError, DataDirUnusableError
 
 LOCK_NAME = "lock"
+MIN_FREE_BYTES = 256 * 1024
+"""A disk with less space counts as full, because a failed write usually leaves a few blocks unused."""
 
 
 class DataDir:
@@ -29,7 +31,8 @@ class DataDir:
             lock_fd = os.open(lock_path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             raise DataDirUnusableError(
-                f"data directory {path} cannot be used: {error.strerror}; choose a writable directory with --data-dir"
+                find_disk_problem(path)
+                or f"data directory {path} cannot be used: {error.strerror}; choose a writable directory with --data-dir"
             ) from error
         try:
             fcntl.flock(lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -49,6 +52,23 @@ class DataDir:
         os.close(self._lock_fd)
 
 
+def find_disk_problem(directory: Path) -> str | None:
+    """Return a message with a suggested fix if the directory's file system is read-only or full."""
+    try:
+        stats = os.statvfs(directory)
+    except OSError:
+        return None  # Using the directory gives a more specific error.
+    if stats.f_flag & os.ST_RDONLY:
+        return f"the file system of {directory} is read-only; check it for errors and mount it read-write"
+    free_blocks = stats.f_bfree if os.geteuid() == 0 else stats.f_bavail  # root can use the reserved blocks.
+    # A total of zero means that the file system does not count blocks or inodes.
+    if stats.f_blocks and free_blocks * stats.f_frsize < MIN_FREE_BYTES:
+        return f"the file system of {directory} is full; free up disk space"
+    if stats.f_files and not stats.f_favail:
+        return f"the file system of {directory} has no free inodes; delete some files"
+    return None
+
+
 def write_private(path: Path, content: bytes) -> None:
     """Atomically replace `path` with a file that has mode 600 from its creation.
 
@@ -65,6 +85,8 @@ def write_private(path: Path, content: bytes) -> None:
             os.fsync(file.fileno())
         temporary.replace(path)
     except OSError as error:
+        with suppress(OSError):
+            temporary.unlink()
         raise DataDirUnusableError(
             f"cannot write {path}: {error.strerror}; check the directory's permissions and free space"
         ) from error

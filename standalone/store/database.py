@@ -10,18 +10,26 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from queue import Empty, SimpleQueue
-from threading import Thread
+from threading import Lock, Thread
 
 import structlog
 
-from standalone.store.data_dir import restrict_to_owner
-from standalone.store.errors import CommitError, DataDirUnusableError, DataDirVersionError, get_error_hint
+from standalone.store.data_dir import find_disk_problem, restrict_to_owner
+from standalone.store.errors import (
+    CommitError,
+    DatabaseDamagedError,
+    DataDirUnusableError,
+    DataDirVersionError,
+    describe_error,
+    get_error_hint,
+)
 from standalone.store.record import Event, EventType, Key, Record, decode
 
 FORMAT_VERSION = 1
 FILE_NAME = "objects.sqlite"
 LOCK_TIMEOUT_S = 1.0  # Only external tools, such as the sqlite3 shell, contend for the lock.
 MAX_JOURNAL_BYTES = 16 * 1024 * 1024  # The WAL is truncated to this size after a checkpoint.
+PROBE_BYTES = 64 * 1024  # More than a typical commit, so that a probe does not succeed where they fail.
 APPLICATION_ID = 0x646E7361  # "dnsa", which identifies the file as a dns-api database.
 
 _SCHEMA = """
@@ -126,8 +134,7 @@ class Database:
 
         Raises sqlite3.Error on failure, including when the file has been removed or replaced.
         """
-        if _get_file_id(self._path) != self._file_id:
-            raise sqlite3.OperationalError(f"{self._path} has been removed or replaced; restore it or restart dns-api")
+        self._check_not_replaced()
         written = [event.record for event in events if event.type is not EventType.DELETED]
         removed = [event.record.key for event in events if event.type is EventType.DELETED]
         with self._connection as connection:  # Commits on success and rolls back on any exception.
@@ -138,6 +145,21 @@ class Database:
             connection.execute(
                 "UPDATE meta SET value = ? WHERE name = 'version'", (max(event.record.version for event in events),)
             )
+
+    def probe(self) -> None:
+        """Write and remove some data, to learn whether a commit would succeed. Raises sqlite3.Error if not."""
+        self._check_not_replaced()
+        self._connection.execute("INSERT OR REPLACE INTO meta VALUES ('probe', randomblob(?))", (PROBE_BYTES,))
+        self._connection.execute("DELETE FROM meta WHERE name = 'probe'")
+
+    @property
+    def is_replaced(self) -> bool:
+        """Whether the file has been removed or replaced since it was opened."""
+        return _get_file_id(self._path) != self._file_id
+
+    def _check_not_replaced(self) -> None:
+        if self.is_replaced:
+            raise sqlite3.OperationalError(f"{self._path} has been removed or replaced; restore it or restart dns-api")
 
     def compact(self, compacted_version: int) -> None:
         """Delete events up to `compacted_version`, except those that current objects or later events refer to.
@@ -191,12 +213,12 @@ def _check_not_damaged(path: Path) -> None:
             f"{path} is a broken symlink to {path.readlink()}; restore the target or remove the link"
         )
     if path.exists() and not path.stat().st_size:
-        raise DataDirUnusableError(f"{path} is corrupt: the file is empty; {_recovery_hint(path)}")
+        raise DatabaseDamagedError(f"{path} is corrupt: the file is empty; {_recovery_hint(path)}")
     if not path.exists() and journal.exists() and journal.stat().st_size:
-        raise DataDirUnusableError(f"{path} is missing, but its journal {journal.name} exists; {_recovery_hint(path)}")
+        raise DatabaseDamagedError(f"{path} is missing, but its journal {journal.name} exists; {_recovery_hint(path)}")
     snapshots = path.with_name("snapshots")
     if not path.exists() and any(snapshots.glob("*.zone")):
-        raise DataDirUnusableError(
+        raise DatabaseDamagedError(
             f"{path} is missing, but {snapshots} contains zones that an empty database would erase; put the database "
             f"back, or move {snapshots} elsewhere to start empty and then run `dns-api restore` or apply the manifests"
         )
@@ -239,7 +261,7 @@ def _configure_connection(connection: sqlite3.Connection, path: Path) -> None:
     (application_id,) = connection.execute("PRAGMA application_id").fetchone()
     (tables,) = connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
     if not application_id and not tables:
-        raise DataDirUnusableError(f"{path} is corrupt: it has no tables; {_recovery_hint(path)}")
+        raise DatabaseDamagedError(f"{path} is corrupt: it has no tables; {_recovery_hint(path)}")
     if application_id != APPLICATION_ID:
         raise DataDirUnusableError(f"{path} is another program's SQLite database; choose another --data-dir")
     found = _read_meta(connection, "format")
@@ -259,12 +281,14 @@ def _read_meta(connection: sqlite3.Connection, name: str) -> int:
 
 def _build_unusable_error(path: Path, error: Exception) -> DataDirUnusableError:
     """Build an error whose hint distinguishes access problems from corruption."""
-    hint = get_error_hint(error) or (
-        "make it readable and writable or choose another --data-dir"
-        if isinstance(error, sqlite3.OperationalError | OSError)
-        else _recovery_hint(path)
-    )
-    return DataDirUnusableError(f"{path} cannot be opened as a store: {error}; {hint}")
+    problem = f"{path} cannot be opened as a store: {error}"
+    if not isinstance(error, sqlite3.OperationalError | OSError):
+        return DatabaseDamagedError(f"{problem}; {_recovery_hint(path)}")
+    # SQLite reports a full or read-only disk as a generic failure to open its journal.
+    if disk_problem := find_disk_problem(path.parent):
+        return DataDirUnusableError(disk_problem)
+    hint = get_error_hint(error) or "make it readable and writable or choose another --data-dir"
+    return DataDirUnusableError(f"{problem}; {hint}")
 
 
 def _recovery_hint(path: Path) -> str:
@@ -289,6 +313,7 @@ class Committer:
         self._on_commit = on_commit
         self._queue: SimpleQueue[Event | int | None] = SimpleQueue()
         self._failing = False
+        self._using_database = Lock()
         self._thread = Thread(target=self._run, name="store-committer", daemon=True)
         self._thread.start()
 
@@ -300,6 +325,21 @@ class Committer:
         """Queue a compaction up to `compacted_version`, to run after the pending commits."""
         self._queue.put(compacted_version)
 
+    async def find_write_problem(self) -> str | None:
+        """Return why commits fail, or None if they succeed. This writes only while something is known to be wrong."""
+        if not self._failing and not self._database.is_replaced:
+            return None
+        return await asyncio.to_thread(self._probe)
+
+    def _probe(self) -> str | None:
+        with self._using_database:
+            try:
+                self._database.probe()
+            except sqlite3.Error as error:
+                return describe_error(error)
+            self._record_success()
+            return None
+
     async def close(self) -> None:
         """Commit the queued events, stop the thread and wait for the remaining callbacks."""
         self._queue.put(None)
@@ -309,12 +349,13 @@ class Committer:
     def _run(self) -> None:
         while True:
             batch, compact_to = self._next_batch()
-            if batch:
-                self._commit(batch)
-            if isinstance(compact_to, int):
-                self._compact(compact_to)
-            elif not batch:
+            if not batch and compact_to is None:
                 return
+            with self._using_database:
+                if batch:
+                    self._commit(batch)
+                if compact_to is not None:
+                    self._compact(compact_to)
 
     def _next_batch(self) -> tuple[list[Event], int | None]:
         """Wait for work, then return the queued events and the compaction request that follows them, if any."""

@@ -17,6 +17,10 @@ class DataDirUnusableError(DataDirError):
     """The data directory is inaccessible or its contents are invalid."""
 
 
+class DatabaseDamagedError(DataDirUnusableError):
+    """The database is corrupt or missing. Only an operator can repair it."""
+
+
 class DataDirInUseError(DataDirError):
     """Another process has the directory open."""
 
@@ -29,7 +33,7 @@ _ERROR_HINTS: Final = {
     "SQLITE_FULL": "free up disk space for the data directory",
     "SQLITE_BUSY": "close the program that has locked the database",
     "SQLITE_READONLY": "make the data directory writable",
-    "SQLITE_IOERR": "check the data directory's disk for errors",
+    "SQLITE_IOERR": "check the data directory's disk for free space and errors",
 }
 
 
@@ -39,14 +43,18 @@ def get_error_hint(error: Exception) -> str:
     return next((text for code, text in _ERROR_HINTS.items() if name.startswith(code)), "")
 
 
+def describe_error(error: Exception) -> str:
+    """Return a database error's message, followed by a suggested fix if one is known."""
+    hint = get_error_hint(error)
+    return f"{error}; {hint}" if hint else str(error)
+
+
 class CommitError(StoreError):
     """The commit failed; no part of it is durable or visible."""
 
     @classmethod
     def from_exception(cls, error: Exception) -> CommitError:
-        """Wrap a database error, adding a suggested fix if one is known."""
-        hint = get_error_hint(error)
-        return cls(f"the change could not be written to disk: {error}{hint and f'; {hint}'}")
+        return cls(f"the change could not be written to disk: {describe_error(error)}")
 
 
 class VersionTooOldError(StoreError):

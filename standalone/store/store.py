@@ -17,7 +17,7 @@ from weakref import WeakValueDictionary
 
 import structlog
 
-from standalone.store.data_dir import DataDir
+from standalone.store.data_dir import DataDir, find_disk_problem
 from standalone.store.database import Committer, Database, StoredState
 from standalone.store.errors import CommitError, ObjectTooLargeError
 from standalone.store.history import DEFAULT_LIMITS, EventHistory, StoreLimits, Subscription
@@ -211,6 +211,10 @@ class Store:
         """Delete an object, sending `last_state` to watchers. The caller must lock `key`."""
         record = encode_at(key, self._next_version, last_state)
         return await self._submit(Event(EventType.DELETED, record, self.get(key)))
+
+    async def find_write_problem(self) -> str | None:
+        """Return why writes fail or are about to, with a suggested fix. Return None if the store is healthy."""
+        return find_disk_problem(self._directory.path) or await self._committer.find_write_problem()
 
     async def flush(self) -> None:
         """Wait until every change submitted before this call is visible or has failed."""

@@ -36,3 +36,7 @@ class UpConfig:
     @property
     def kubeconfig(self) -> Path:
         return self.data_dir / "kubeconfig"
+
+    @property
+    def snapshots(self) -> Path:
+        return self.data_dir / "snapshots"

@@ -58,6 +58,19 @@ class UpConsole:
         self._print_line(f"  kubeconfig  {kubeconfig}")
         self.print_apply_result(len(applied), problems)
 
+    def print_degraded(
+        self, problem: str, web_console: str, dns: Sequence[Address], zones: int, *, retries: bool
+    ) -> None:
+        self._print_line(f"dns-api is degraded: {problem}")
+        self._print_line(
+            f"  It serves {pluralize(zones, 'zone')} from the last snapshots and refuses all API requests."
+        )
+        self._print_line(f"  {'It resumes by itself' if retries else 'Restart it'} when you have fixed the problem.")
+        self._print_line(f"  console     {web_console}")
+        for address in dns:
+            self._print_line(f"  DNS         {address} (UDP and TCP)")
+        self._print_line("Stop with Ctrl-C.")
+
     def print_examples(self, dns: Address, kubeconfig: Path, sample: SampleQuery | None, *, has_zones: bool) -> None:
         """Print commands that work as they are in another terminal."""
         self._print_line("Try:")
@@ -89,7 +102,7 @@ class UpConsole:
     def _print_line(self, text: str) -> None:
         try:
             print(text, file=self._stream, flush=True)
-        except BrokenPipeError:  # Keep running if the reader exits, as in `dns-api up | head`.
+        except OSError:  # Keep running if the reader exits, as in `dns-api up | head`, or the log's disk is full.
             os.dup2(os.open(os.devnull, os.O_WRONLY), self._stream.fileno())
 
 

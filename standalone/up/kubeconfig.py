@@ -9,12 +9,13 @@ from typing import Any, Final
 import yaml
 
 from standalone.store.data_dir import write_private
+from standalone.store.errors import DataDirUnusableError
 
 KUBECONFIG_CONTEXT: Final = "dns-api"
 
 
 def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token: str | None = None) -> None:
-    """Atomically write a kubeconfig that only its owner can read."""
+    """Atomically write a kubeconfig that only its owner can read. Raises DataDirUnusableError."""
     cluster: dict[str, Any] = {"server": url}
     if ca_pem is not None:
         cluster["certificate-authority-data"] = base64.b64encode(ca_pem).decode("ascii")
@@ -28,4 +29,16 @@ def write_kubeconfig(path: Path, url: str, *, ca_pem: bytes | None = None, token
         ],
         "current-context": KUBECONFIG_CONTEXT,
     }
-    write_private(path, yaml.safe_dump(content, sort_keys=False).encode())
+    encoded = yaml.safe_dump(content, sort_keys=False).encode()
+    try:
+        write_private(path, encoded)
+    except DataDirUnusableError:
+        if not _has_content(path, encoded):  # A full disk does not matter if nothing has changed.
+            raise
+
+
+def _has_content(path: Path, content: bytes) -> bool:
+    try:
+        return path.read_bytes() == content
+    except OSError:
+        return False

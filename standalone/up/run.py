@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -18,7 +18,7 @@ from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.manager import Manager, ManagerConfig
 from kube.client import Client
-from kube.errors import NotFound
+from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
 from server.monitoring import count_responses
@@ -26,8 +26,10 @@ from server.process import reload_on_request
 from server.registration import expire_registrations
 from standalone.apiserver.server import ApiServer
 from standalone.store.data_dir import restrict_to_owner
+from standalone.store.errors import DatabaseDamagedError, DataDirUnusableError
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.console import SampleQuery, UpConsole, find_sample_query
+from standalone.up.degraded import DegradedMode
 from standalone.up.install import demo_manifests, install, publish_server_endpoint, query_address
 from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
@@ -74,7 +76,8 @@ LEASE_DURATION_S: Final = 900.0
 async def up(config: UpConfig, console: UpConsole) -> None:
     """Run until SIGINT or SIGTERM. SIGHUP reloads the name server's files.
 
-    Raises DataDirError or ListenError if a component cannot start. A newly created kubeconfig is then removed.
+    If the data directory is unusable but has snapshots, they are served until it is repaired. Otherwise, raises
+    DataDirError or ListenError if a component cannot start. A newly created kubeconfig is then removed.
     """
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -82,16 +85,70 @@ async def up(config: UpConfig, console: UpConsole) -> None:
         loop.add_signal_handler(signum, stop.set)
     reload_requested = asyncio.Event()
     loop.add_signal_handler(signal.SIGHUP, reload_requested.set)
-    async with (
-        run_components(config, console) as name_server,
-        _run_in_background(reload_on_request(name_server, reload_requested)),
-    ):
-        await stop.wait()
-        console.print_stopping()
+    degraded = DegradedMode(config)
+    try:
+        while not stop.is_set():
+            if error := await _run_normally(config, console, degraded, stop, reload_requested):
+                await _run_degraded(config, console, degraded, error, stop, reload_requested)
+    finally:
+        await degraded.stop_name_server()
+
+
+async def _run_normally(
+    config: UpConfig, console: UpConsole, degraded: DegradedMode, stop: asyncio.Event, reload_requested: asyncio.Event
+) -> DataDirUnusableError | None:
+    """Run until `stop`, or return the error if the data directory prevents the start."""
+    problem = None
+    try:
+        async with (
+            run_components(config, console, before_name_server=degraded.stop_name_server) as name_server,
+            _run_in_background(reload_on_request(name_server, reload_requested)),
+        ):
+            await stop.wait()
+            console.print_stopping()
+    except* DataDirUnusableError as errors:
+        problem = _first_error(errors)
+    return problem
+
+
+def _first_error(errors: ExceptionGroup[DataDirUnusableError]) -> DataDirUnusableError:
+    first = errors.exceptions[0]
+    return _first_error(first) if isinstance(first, ExceptionGroup) else first
+
+
+async def _run_degraded(
+    config: UpConfig,
+    console: UpConsole,
+    degraded: DegradedMode,
+    error: DataDirUnusableError,
+    stop: asyncio.Event,
+    reload_requested: asyncio.Event,
+) -> None:
+    """Serve the snapshots until `stop`, or until the next attempt to start normally."""
+    async with AsyncExitStack() as stack:
+        name_server = await stack.enter_async_context(degraded.serve(error))
+        stack.enter_context(register_instance(config.kubeconfig))
+        await stack.enter_async_context(_run_in_background(reload_on_request(name_server, reload_requested)))
+        web_console = await _start_web_console(stack, config, name_server)
+        zones = len(name_server.catalog.apexes)
+        # Opening a database that is still being copied could damage it, and an older one replaces the served zones.
+        # The operator therefore chooses that moment by restarting.
+        retries = not isinstance(error, DatabaseDamagedError)
+        console.print_degraded(str(error), web_console, name_server.addresses, zones, retries=retries)
+        waits = [asyncio.create_task(stop.wait())]
+        if retries:
+            waits.append(asyncio.create_task(degraded.wait_until_retry()))
+        try:
+            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for task in waits:
+                task.cancel()
 
 
 @asynccontextmanager
-async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[NameServer]:
+async def run_components(
+    config: UpConfig, console: UpConsole, *, before_name_server: Callable[[], Awaitable[None]] | None = None
+) -> AsyncIterator[NameServer]:
     """Start all components on entry and stop them on exit."""
     async with AsyncExitStack() as stack:
         console.print_starting(f"API server on {config.data_dir}")
@@ -103,13 +160,17 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         if not had_kubeconfig:
             on_failure.callback(config.kubeconfig.unlink, missing_ok=True)
         client = await stack.enter_async_context(Client(api.access(), max_requests=MAX_REQUESTS))
-        await install(client)
+        async with _blame_failing_writes(api):
+            await install(client)
         console.print_starting("manager")
         gateway = await _start_manager(stack, client, api, config)
         forwarding = replace(config.server, update_gateway=gateway.handle, update_secrets=gateway.cached_secret)
         config = replace(config, server=forwarding)
         console.print_starting("name server")
-        name_server = await _start_name_server(stack, client, config)
+        if before_name_server is not None:
+            await before_name_server()
+        async with _blame_failing_writes(api):
+            name_server = await _start_name_server(stack, client, config)
         pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
         source = ManifestSource(client, config.manifests, pruner)
         applied, problems = await source.apply_all()
@@ -130,6 +191,17 @@ async def run_components(config: UpConfig, console: UpConsole) -> AsyncIterator[
         )
         on_failure.pop_all()
         yield name_server
+
+
+@asynccontextmanager
+async def _blame_failing_writes(api: ApiServer) -> AsyncIterator[None]:
+    """Convert an API error to DataDirUnusableError if the store cannot write."""
+    try:
+        yield
+    except KubeError as error:
+        if problem := await api.find_write_problem():
+            raise DataDirUnusableError(problem) from error
+        raise
 
 
 async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, config: UpConfig) -> UpdateGateway:
@@ -167,7 +239,7 @@ def serve_conversions(api: ApiServer, conversions: Iterable[ConversionApi]) -> N
 
 
 async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpConfig) -> NameServer:
-    snapshots = config.data_dir / "snapshots"
+    snapshots = config.snapshots
     with suppress(OSError):  # The name server reports an unusable cache directory.
         snapshots.mkdir(mode=0o700)
     restrict_to_owner(snapshots)

@@ -100,6 +100,12 @@ class LineReader:
         self._ended = False
         threading.Thread(target=self._read, args=(pipe,), daemon=True).start()
 
+    @property
+    def text(self) -> str:
+        """The output so far."""
+        with self._changed:
+            return "".join(self._seen)
+
     def until(self, text: str, limit_s: float) -> bool:
         """Wait for a line containing `text`. Return False on timeout or end of file."""
         deadline = time.monotonic() + limit_s

@@ -17,6 +17,8 @@ async function refresh() {
   if (request !== latest || $("a:active, button:active")) return; // Do not move the target of a click.
   const page = new DOMParser().parseFromString(text, "text/html");
   if ($("#unavailable")) return text && !page.getElementById("unavailable") && location.reload();
+  const storage = page.getElementById("storage");
+  if (storage && !storage.isEqualNode($("#storage"))) $("#storage").replaceWith(storage);
   for (const region of document.querySelectorAll("[data-live]")) {
     const fresh = page.getElementById(region.id);
     $("#stale").hidden = Boolean(fresh);
