@@ -248,7 +248,8 @@ class Manager:
         """Run new controller instances, since state from an earlier leader term may be stale."""
         for informer in self._informers():
             await informer.listed.wait()
-        reconciler = CoreReconciler(self._client, self._core, self._recorder)
+        endpoint_namespace = self._config.apps.record_set_namespace if self._config.apps is not None else None
+        reconciler = CoreReconciler(self._client, self._core, self._recorder, endpoint_namespace=endpoint_namespace)
         assert self._core.withdrawals is not None
         waivers = WaiverReconciler(self._client, self._core.withdrawals, self._recorder)
         with closing(reconciler), closing(waivers), closing(UnprogrammedMetrics()) as unprogrammed:

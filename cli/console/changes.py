@@ -32,12 +32,22 @@ from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, par
 from cli.withdrawal import create_waiver, parse_reservation
 from cli.zone import lifecycle
 from cli.zone.builder import ImportTarget, ZoneImportError
+from cli.zone.eviction import (
+    describe_eviction,
+    evictions_of,
+    find_evicted,
+    parse_eviction,
+    set_eviction,
+    wait_until_evicted,
+)
 from cli.zone.history import apply_rollback, format_content, plan_rollback
 from cli.zone.importer import format_report, format_summary, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
+from controllers.api.zone import Eviction
+from controllers.api.zone_history import content_of
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
@@ -260,6 +270,7 @@ async def rollback(request: Request) -> Page | Redirect:
         for step in steps
         if step.note
     ]
+    notes += plan.warnings
     return _plan_page(
         request, zone, plan.token, rows=rows, notes=notes, heading=f"Roll back to revision {plan.revision}"
     )
@@ -295,6 +306,34 @@ async def approve(request: Request) -> Page | Redirect:
     return _plan_page(
         request, zone, token, rows=rows, notes=notes, heading="Approve the blocked change", verb="Approve"
     )
+
+
+async def evictions(request: Request) -> Page | Redirect:
+    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    if is_partial(zone):
+        raise CommandError("Only the owner of a Zone can evict records.")
+    if request.is_post:
+        with _collect(errors):
+            entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
+            if "lift" not in request.form:
+                return await _review_eviction(request, zone, entry)
+            await set_eviction(request.cluster.client, zone, entry, active=False)
+            return Redirect(f"{zone_path(zone)}/evictions", f"Lifted the eviction of {describe_eviction(entry)}.")
+    shown = {"entries": evictions_of(zone), "describe": describe_eviction}
+    return Page("evictions", 422 if errors else 200, zone=zone, errors=errors, **shown)
+
+
+async def _review_eviction(request: Request, zone: Manifest, entry: Eviction) -> Page | Redirect:
+    client, subject = request.cluster.client, describe_eviction(entry)
+    items = await find_evicted(client, zone, entry)
+    # The token does not cover the records. Otherwise a tenant could prevent the eviction by editing them continuously.
+    if request.field("confirm") == subject:
+        await set_eviction(client, zone, entry, active=True)
+        is_pending = await wait_until_evicted(client, zone, items, WAIT_S)
+        state = "The provider is still deleting the records." if is_pending else "The change is live."
+        return Redirect(f"{zone_path(zone)}/evictions", f"Evicted {subject}. {state}")
+    rows = [(item.name, item.type, format_content(item.type, content_of(item)), list[str]()) for item in items]
+    return _plan_page(request, zone, subject, rows=rows, heading=f"Evict {subject}", verb="Evict")
 
 
 async def withdrawals(request: Request) -> Page | Redirect:

@@ -30,6 +30,7 @@ VIEWS: Final[dict[str, View]] = {
     "/zones/new": changes.create_zone,
     _ZONE: pages.records,
     f"{_ZONE}/approve": changes.approve,
+    f"{_ZONE}/evictions": changes.evictions,
     f"{_ZONE}/export": pages.export,
     f"{_ZONE}/history": pages.history,
     f"{_ZONE}/import": changes.import_records,

@@ -129,8 +129,8 @@ NotAllowed:
   meaning: The ZoneClass or Zone does not allow the RecordWithdrawal.
   action: Ask the Zone's owner to grant the name, with type A or AAAA, in `spec.allowedRecordSets`.
 NotAllowedByZone:
-  meaning: The Zone does not allow this namespace to use the record name or type.
-  action: Ask the Zone's owner for a grant in `spec.allowedRecordSets`. Published records are kept but no longer updated.
+  meaning: The Zone does not allow this namespace to use the record name or type, the namespace has reached the grant's `maxRecordSets`, or the Zone evicts the records.
+  action: Ask the Zone's owner to change `spec.allowedRecordSets` or `spec.evictions`. Unless they are evicted, published records are kept but no longer updated.
 NotAllowedByZoneClass:
   meaning: The ZoneClass does not allow the Zone's namespace, domain or adoption.
   action: Ask the ZoneClass's owner for a grant in `spec.allowedZones`, or label the namespace to match an existing grant.
@@ -193,7 +193,7 @@ Reconciling:
   meaning: The controller has not reported a result yet, or the change guard is blocking the change.
   action: If the message names the change guard, see the Zone's Programmed condition. Otherwise, if this lasts for minutes, check that a leader is elected with `kubectl -n dns-api-system get lease dns-api-manager`.
 RecordSetConflict:
-  meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it. This reason also covers records that would hide, or be hidden by, other records or a child Zone.
+  meaning: Another RecordSet owns this name and type, or has a type such as CNAME that cannot coexist with it. This reason also covers hostnames and name servers that belong to another namespace, and records that would hide, or be hidden by, other records or a child Zone.
   action: Delete one of the conflicting objects. Until then, the existing records are kept. See [Records that hide other records](concepts/multi-tenancy.md#records-that-hide-other-records).
 RecordSetNotOwned:
   meaning: A RecordSet with the generated name exists but does not belong to this endpoint.

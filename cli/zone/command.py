@@ -21,6 +21,7 @@ from cli.record.access import Reader
 from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
 from cli.zone.apply import apply_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
+from cli.zone.eviction_command import evict_command
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.history_command import history_command, rollback_command
 from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
@@ -137,6 +138,7 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
         commands.command(name)(with_option_groups(command))
     commands.command("history")(with_option_groups(history_command))
     commands.command("rollback")(with_option_groups(rollback_command))
+    commands.command("evict")(with_option_groups(evict_command))
     commands.command("import", help=_IMPORT_HELP)(with_option_groups(import_command))
 
     @commands.command("export", help=_EXPORT_HELP)

@@ -43,17 +43,22 @@ CATCH_UP_DELAYS_S: Final = (0, 0.2, 0.2, 0.5, 1, 1, 2, 3)
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """The stored revisions, oldest first. `is_current` is false if they lack the latest changes to `items`."""
+    """The stored revisions, oldest first. `is_current` is false if they lack the latest changes to `items`.
+
+    `dropped` has the latest revision that lacks a namespace's changes because the namespace exceeded its share.
+    """
 
     revisions: Sequence[Revision]
     latest: int
     items: Mapping[ObjectKey, UnitRecordSet]
     is_current: bool
+    dropped: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def earliest(self) -> int:
         """The oldest revision that a rollback can reach."""
-        return max([self.latest - len(self.revisions), *(each.number for each in self.revisions if each.incomplete)])
+        start = self.revisions[0].number - 1 if self.revisions else self.latest
+        return max([start, *(each.number for each in self.revisions if each.incomplete)])
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +75,7 @@ class RollbackPlan:
     steps: list[Step] = field(default_factory=list)
     skipped: list[Step] = field(default_factory=list)
     writes: list[Change] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
 
     @property
     def token(self) -> str:
@@ -108,7 +114,8 @@ async def read_history(client: Client, zone: ObjectKey) -> History:
         if spec.checksum == checksum or len(seen) > 2:  # A busy zone may never match.
             break
     try:
-        return History(spec.decode(), spec.revision, items, spec.checksum == checksum or len(seen) > 1)
+        is_current = spec.checksum == checksum or len(seen) > 1
+        return History(spec.decode(), spec.revision, items, is_current, spec.dropped or {})
     except ValueError as error:
         raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error
 
@@ -137,8 +144,16 @@ async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> Roll
     for key, item in history.items.items():  # Blocked and rejected edits are not in the history.
         if key in objects and objects[key]["metadata"]["generation"] != item.observed_generation:
             targets.setdefault(key, content_of(item))
-    planner = _Planner(manifest, objects, history.items, RollbackPlan(to))
+    # Undoing only the changes that are left would restore a state that the user did not ask for.
+    trimmed = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > to}
+    warnings = [
+        f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
+        for namespace, number in trimmed.items()
+    ]
+    planner = _Planner(manifest, objects, history.items, RollbackPlan(to, warnings=warnings))
     for key, target in sorted(targets.items()):
+        if key.namespace in trimmed:
+            continue
         if key.namespace in readable:
             planner.restore(key, target, sources.get(key))
         elif (current := content_of(history.items.get(key))) != target:

@@ -71,6 +71,8 @@ def history_command(
             typer.echo("\n".join(TableWriter().format_rows(rows)) if matches else "No changes found.", err=not matches)
         if 0 < limit < len(matches):
             typer.echo(f"showing {limit} of {len(matches)} revisions; see all with --limit 0", err=True)
+        for namespace, number in sorted(history.dropped.items()):
+            typer.echo(f"note: namespace {namespace}'s changes up to revision {number} are no longer stored", err=True)
         if not history.is_current:
             typer.echo("warning: the latest changes are not recorded yet; see `dns-api doctor`", err=True)
         return 0
@@ -113,14 +115,20 @@ def rollback_command(
     flags.print_manifests([each.new.manifest for each in plan.writes if each.new])
     if flags.dry_run or not plan.steps:
         return
-    try:  # The prompt runs outside the event loop, so that Ctrl-C interrupts it.
-        confirmed = yes or typer.confirm("Apply this plan?", err=True)
+    if not yes:
+        require_confirmation()
+    run_with_client(connection, lambda client: _apply(client, manifest, plan, flags))
+
+
+def require_confirmation() -> None:
+    """Exit unless the user confirms the printed plan. Call this outside the event loop, so that Ctrl-C interrupts it."""
+    try:
+        confirmed = typer.confirm("Apply this plan?", err=True)
     except typer.Abort:
         confirmed = False
     if not confirmed:
         typer.echo("Nothing was changed. Use --yes to apply the plan without a prompt.", err=True)
         raise typer.Exit(1)
-    run_with_client(connection, lambda client: _apply(client, manifest, plan, flags))
 
 
 async def _apply(client: Client, zone: Manifest, plan: RollbackPlan, flags: WriteFlags) -> int:
@@ -195,6 +203,7 @@ def _format_plan(plan: RollbackPlan, zone: Manifest) -> Iterator[str]:
     for step in plan.skipped:
         name = owner_fqdn(OwnerName(step.change.name), zone["spec"]["domainName"])
         yield f"  skipped {name} {step.change.type}: {_escape(step.note)}"
+    yield from (f"  warning: {warning}" for warning in plan.warnings)
     counts = Counter(step.change.action for step in plan.steps)
     totals = ", ".join(f"{counts[action]:,} to {action}" for action in ("create", "change", "delete"))
     yield f"Plan: {totals}, {len(plan.skipped):,} skipped"

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser
+from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
 
 ATOMIC = {"x-kubernetes-list-type": "atomic"}
@@ -53,6 +54,37 @@ class AllowedRecordSets(Model):
         tuple[RecordGrant, ...],
         Field(description="Allowed names and types. A RecordSet must match one entry.", json_schema_extra=ATOMIC),
     ]
+    max_record_sets: Annotated[
+        int | None,
+        Field(
+            ge=0,
+            description="Maximum number of record sets that each namespace can publish under this grant. "
+            "Lowering it deletes nothing. Unlimited if omitted.",
+        ),
+    ] = None
+
+
+class Eviction(Model):
+    """Records of another namespace that are deleted and cannot be published again, whatever the grants allow."""
+
+    namespace: Annotated[str, Field(description="Namespace whose records are evicted. Must not be the Zone's.")]
+    name: Annotated[
+        str | None,
+        Field(description="Name relative to the zone, such as www or @. This is not a pattern. If omitted, all names."),
+    ] = None
+    type: Annotated[
+        str | None,
+        Field(
+            description="Record type. If omitted, all types, and also the name's ACME challenges and service bindings."
+        ),
+    ] = None
+
+    def covers(self, name: str, record_type: str) -> bool:
+        """Return whether the entry applies to the namespace's record set with this relative name and type."""
+        if self.type is not None:
+            return self.type == record_type and self.name in (None, name)
+        # A challenge that stayed behind would keep the hostname from its rightful owner.
+        return self.name in (None, name, *hostnames_of(name, record_type))
 
 
 class ZoneSpec(Model):
@@ -80,6 +112,13 @@ class ZoneSpec(Model):
             json_schema_extra=ATOMIC,
         ),
     ] = ()
+    evictions: Annotated[
+        tuple[Eviction, ...] | None,
+        Field(
+            description="Records of other namespaces to delete and keep out. The change guard does not apply.",
+            json_schema_extra=ATOMIC,
+        ),
+    ] = None
 
 
 class ZoneStatus(Model):

@@ -5,9 +5,12 @@ from __future__ import annotations
 import base64
 import gzip
 import hashlib
+import json
 import zlib
-from collections.abc import Mapping, Sequence
+from collections import defaultdict, deque
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
 from pydantic import Field
@@ -24,6 +27,8 @@ DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
 MAX_REVISIONS: Final = 1000
 MAX_STORED_BYTES: Final = 512 * 1024
 MAX_LOG_BYTES: Final = 8 * 1024 * 1024
+_FILL: Final = 0.9
+"""How full a log is after it was trimmed to a size limit. The rest spares the next changes from trimming."""
 CONTENT_FIELDS: Final = {"name", "type", "ttl", "options", *BODY_FIELDS}
 
 Content = dict[str, Any]
@@ -73,6 +78,12 @@ class ZoneHistorySpec(Model):
     time: Annotated[str, Field(description="Time of the latest revision.")] = ""
     checksum: Annotated[int, Field(description="Checksum of the records, used to detect missing changes.")] = 0
     log: Annotated[str, Field(description="Revisions as JSON lines, oldest first, in gzip and base64 encoding.")] = ""
+    dropped: Annotated[
+        dict[str, int] | None,
+        Field(
+            description="For each namespace that exceeded its share of the log, the latest revision that lacks its changes."
+        ),
+    ] = None
 
     def _lines(self) -> list[bytes]:
         with suppress(zlib.error):
@@ -87,18 +98,100 @@ class ZoneHistorySpec(Model):
         return [Revision.model_validate_json(line) for line in self._lines()]
 
     def extend(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec:
-        """Append revisions, and drop the oldest ones that exceed a limit. Raises ValueError."""
-        lines = (self._lines() + [encode_canonical(each.dump()) + b"\n" for each in revisions])[-MAX_REVISIONS:]
-        size, limit = sum(map(len, lines)), MAX_LOG_BYTES
-        while True:
-            while size > limit:
-                size -= len(lines.pop(0))
-            log = base64.b64encode(gzip.compress(b"".join(lines), compresslevel=4, mtime=0)).decode()
-            if len(log) <= MAX_STORED_BYTES:
-                break
-            limit = max(size * 9 // 10, len(lines[-1])) if len(lines) > 1 else 0
-        number, time = (revisions[-1].number, revisions[-1].time) if revisions else (self.revision, self.time)
-        return ZoneHistorySpec(revision=number, time=time, checksum=checksum, log=log)
+        """Append revisions. Over a limit, drop the oldest changes of the largest namespaces. Raises ValueError."""
+        log = _Log(self._lines() + [encode_canonical(each.dump()) + b"\n" for each in revisions], self.dropped or {})
+        text = log.fit()
+        latest = revisions[-1] if revisions else Revision(number=self.revision, time=self.time, changes=())
+        return ZoneHistorySpec(
+            revision=latest.number, time=latest.time, checksum=checksum, log=text, dropped=log.dropped or None
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    """One namespace's changes in one revision, as JSON."""
+
+    number: int
+    text: bytes
+
+
+class _Log:
+    """The lines of a ZoneHistory while they are trimmed to its limits.
+
+    A namespace loses changes only while no other uses more of the exceeded limit, so it always keeps an equal share.
+    """
+
+    def __init__(self, lines: list[bytes], dropped: Mapping[str, int]) -> None:
+        self._lines = lines
+        self.dropped = dict(dropped)
+
+    def fit(self) -> str:
+        """Trim the log, and return it in the encoding of `spec.log`."""
+        effort = 1
+        while len(self._lines) > MAX_REVISIONS:
+            self._trim(effort * (1 - MAX_REVISIONS / len(self._lines)), lambda entries: [1] * len(entries))
+            effort *= 2  # A revision that several namespaces share stays until all of them have lost their changes.
+        while (size := sum(map(len, self._lines))) > MAX_LOG_BYTES:
+            self._trim(1 - _FILL * MAX_LOG_BYTES / size, lambda entries: [len(each.text) for each in entries])
+        while len(text := _compress(self._lines)) > MAX_STORED_BYTES:
+            self._trim(1 - _FILL * MAX_STORED_BYTES / len(text), _compressed_sizes)
+        return text
+
+    def _trim(self, fraction: float, measure: Callable[[Sequence[_Entry]], Sequence[float]]) -> None:
+        """Drop up to `fraction` of the log, and at least one entry. `measure` returns the costs of a namespace's entries."""
+        revisions = [json.loads(line) for line in self._lines]
+        entries = _entries_by_namespace(revisions)
+        costs = {namespace: deque(measure(own)) for namespace, own in entries.items()}
+        usage = {namespace: sum(own) for namespace, own in costs.items()}
+        excess, freed = round(fraction * sum(usage.values())), 0.0
+        while usage and (not freed or freed < excess):
+            largest = max(usage, key=usage.__getitem__)
+            if freed and len(entries[largest]) == 1:
+                break  # Measure again before a namespace loses its latest change. It may fit already.
+            self.dropped[largest] = entries[largest].popleft().number
+            cost = costs[largest].popleft()
+            freed += cost
+            usage[largest] -= cost
+            if not entries[largest]:
+                del usage[largest]
+        # Without entries, only the markers of incomplete revisions are left.
+        self._rebuild(revisions if freed else revisions[1:])
+
+    def _rebuild(self, revisions: Sequence[dict[str, Any]]) -> None:
+        """Replace the lines with `revisions`, without the dropped changes."""
+        kept: list[dict[str, Any]] = []
+        for revision in revisions:
+            number = revision["number"]
+            changes = [each for each in revision["changes"] if number > self.dropped.get(each["namespace"], 0)]
+            stops_rollbacks = revision.get("incomplete") and kept
+            if changes or stops_rollbacks:
+                kept.append(revision | {"changes": changes})
+        self._lines = [encode_canonical(revision) + b"\n" for revision in kept]
+        # No rollback reaches past the start of the log, so it does not matter what was dropped before it.
+        self.dropped = {name: number for name, number in self.dropped.items() if kept and number >= kept[0]["number"]}
+
+
+def _entries_by_namespace(revisions: Sequence[Mapping[str, Any]]) -> dict[str, deque[_Entry]]:
+    """Split revisions by namespace. The entries, and the namespaces by their first entry, are oldest first."""
+    entries: dict[str, deque[_Entry]] = defaultdict(deque)
+    for revision in revisions:
+        changes = defaultdict(list)
+        for change in revision["changes"]:
+            changes[change["namespace"]].append(change)
+        for namespace, own in changes.items():
+            entries[namespace].append(_Entry(revision["number"], encode_canonical(own)))
+    return entries
+
+
+def _compressed_sizes(entries: Sequence[_Entry]) -> list[float]:
+    """Estimate stored sizes. Random data takes many times the space of ordinary records of the same length."""
+    texts = [each.text for each in entries]
+    ratio = len(_compress(texts)) / sum(map(len, texts))
+    return [ratio * len(text) for text in texts]
+
+
+def _compress(lines: Sequence[bytes]) -> str:
+    return base64.b64encode(gzip.compress(b"".join(lines), compresslevel=4, mtime=0)).decode()
 
 
 def parse_history(obj: Mapping[str, Any] | None, zone: ObjectMeta) -> ZoneHistorySpec | None:

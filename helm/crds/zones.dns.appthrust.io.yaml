@@ -136,6 +136,28 @@ spec:
                             x-kubernetes-list-type: atomic
                             items:
                               type: string
+                    maxRecordSets:
+                      type: integer
+                      description: Maximum number of record sets that each namespace can publish under this grant. Lowering
+                        it deletes nothing. Unlimited if omitted.
+              evictions:
+                type: array
+                description: Records of other namespaces to delete and keep out. The change guard does not apply.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: Records of another namespace that are deleted and cannot be published again, whatever the grants
+                    allow.
+                  properties:
+                    namespace:
+                      type: string
+                      description: Namespace whose records are evicted. Must not be the Zone's.
+                    name:
+                      type: string
+                      description: Name relative to the zone, such as www or @. This is not a pattern. If omitted, all names.
+                    type:
+                      type: string
+                      description: Record type. If omitted, all types, and also the name's ACME challenges and service bindings.
             x-kubernetes-validations:
             - rule: has(self.domainName) == has(oldSelf.domainName)
               message: domainName is immutable; to change it, create a new object and delete this one

@@ -208,3 +208,18 @@ def test_log_is_bounded_in_bytes(sizes_kb: tuple[int, ...], kept: list[int]) -> 
         spec = spec.extend([Revision(number=number, time="", changes=(change,))], 0)
     assert len(spec.log) <= MAX_STORED_BYTES
     assert (spec.revision, [each.number for each in spec.decode()]) == (len(sizes_kb), kept)
+
+
+def test_rollback_skips_a_namespace_whose_changes_were_dropped(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 3)
+    case = Scenario(harness)
+    harness.publish(case.a("www"))
+    for number in range(1, 5):
+        assert case.history().latest == number
+        harness.publish(record_set(INTRUDER, case.zone, "tenant", "A", f"192.0.2.{number}"))
+    plan = case.plan(0)
+    assert [each.change.name for each in plan.steps] == ["www"]
+    assert [INTRUDER in each for each in plan.warnings] == [True]
+    assert case.plan(3).warnings == []

@@ -52,6 +52,11 @@ spec:
               log:
                 type: string
                 description: Revisions as JSON lines, oldest first, in gzip and base64 encoding.
+              dropped:
+                type: object
+                description: For each namespace that exceeded its share of the log, the latest revision that lacks its changes.
+                additionalProperties:
+                  type: integer
     additionalPrinterColumns:
     - name: Revision
       type: integer

@@ -28,6 +28,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.declaration.grant import evaluate_grants, evaluate_zone_grant, is_granted_to_anyone
+from controllers.core.declaration.name_servers import name_server_names
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.name import APEX, ancestors, is_at_or_below
 from zonemodel.records import RecordType
@@ -100,6 +101,11 @@ class ZoneDirectory:
                 yield _denied(f"Zone {_zone_key(holder)} already holds {domain}. Ask its owner for a grant instead.")
         yield from self._missing_consent(zone, refs)
         for parent in self._parents(domain, refs):
+            for server in self._captured_name_servers(zone, parent):
+                yield _denied(
+                    f"{domain} contains {server}, a name server of Zone {_zone_key(parent)}. "
+                    "Ask its owner to delegate the domain with an NS RecordSet first, or use another domain."
+                )
             for item in self._conflicting_items(zone, parent):
                 yield _denied(
                     f"{domain} overlaps RecordSet {item.key} ({item.type} at {item.name}) in Zone {_zone_key(parent)}. "
@@ -156,6 +162,17 @@ class ZoneDirectory:
             f"Zone {_zone_key(parent)} does not consent to the child zone {child.spec.domain_name}. Ask its owner to grant "
             f"type NS for {name} to namespace {namespace} in spec.allowedRecordSets."
         )
+
+    def _captured_name_servers(self, child: Zone, parent: ZoneUnit) -> list[str]:
+        """Return the parent's name servers whose addresses another namespace's child Zone would control."""
+        zone = self.zone(_zone_key(parent))
+        if zone is None or child.meta.namespace == parent.meta.namespace:
+            return []
+        cut = _relative(child.spec.domain_name, zone.spec.domain_name)
+        if self._delegation(parent, cut) is not None:
+            return []  # The owner has given these names away. A broad grant does not show that intent.
+        zone_class = self.zone_class(zone.spec.zone_class_ref.resolve_key(zone.meta.namespace))
+        return [name for name in name_server_names(zone, zone_class) if is_at_or_below(name, cut)]
 
     def _conflicting_items(self, child: Zone, parent: ZoneUnit) -> Iterator[UnitRecordSet]:
         """Yield other namespaces' records that the child would hide, and their delegations that it would bypass."""

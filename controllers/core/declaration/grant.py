@@ -6,7 +6,8 @@ so they do not reveal selectors or patterns to other tenants.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from typing import Final
 
@@ -15,7 +16,9 @@ from controllers.api.meta import selector_matches
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import AllowedRecordSets, RecordGrant, Zone
 from controllers.api.zone_class import AllowedNamespaces, NamespacesFrom, ZoneClass
+from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.pattern import Pattern, PatternError
+from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import is_at_or_below
 
 NAMESPACE_DENIED: Final = "RecordSet namespace is not allowed by the referenced Zone."
@@ -74,7 +77,7 @@ def evaluate_record_set_grant(claim: RecordSet, zone: Zone, labels: Mapping[str,
 
 def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_type: str) -> ConditionResult:
     """Check whether the Zone grants a name and type to a namespace with these labels."""
-    grants = [grant for grant in zone.spec.allowed_record_sets if _matches_namespace(grant, labels)]
+    grants = _grants_for(zone, labels)
     if not grants:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAMESPACE_DENIED)
     matching = [record for grant in grants for record in grant.records if _matches_name(record, name)]
@@ -94,6 +97,83 @@ def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
     """Return whether any of the Zone's grants covers a name and type."""
     records = (record for grant in zone.spec.allowed_record_sets for record in grant.records)
     return any(record_type in record.types and _matches_name(record, name) for record in records)
+
+
+def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: UnitRecordSet, hostname: str) -> bool:
+    """Return whether the Zone lets a namespace with these labels answer challenges for another tenant's hostname.
+
+    The grant must mention the challenge label, and the namespace must have no grant for the hostname itself. That
+    describes a central ACME client, but not a team that shares a grant with other teams.
+    """
+    records = [record for grant in _grants_for(zone, labels) for record in grant.records]
+    if any(_matches_name(record, hostname) for record in records):
+        return False
+    explicit = (record for record in records if CHALLENGE_LABEL in record.name.pattern)
+    return any(_covers(record, challenge) for record in explicit)
+
+
+class GrantUsage:
+    """The number of record sets that namespaces have under the grants that set `maxRecordSets`.
+
+    `items` is a live view of the zone's items. Pass each item that joins them to `add`.
+    """
+
+    def __init__(
+        self, zone: Zone, labels_of: Callable[[str], Mapping[str, str] | None], items: Iterable[UnitRecordSet]
+    ) -> None:
+        self._zone = zone
+        self._labels_of = labels_of
+        self._items = items
+        self._counts: dict[str, Counter[int]] = {}
+        """By namespace, and then by the index of the grant. A namespace is counted when it first needs a limit."""
+
+    def check(self, item: UnitRecordSet) -> ConditionResult:
+        """Reject a new record set if every grant that covers it is used up."""
+        namespace = item.record_set_namespace
+        limits = self._limits(item)
+        if not limits:
+            return ACCEPTED  # The Zone's own namespace needs no grant.
+        for index, limit in limits.items():
+            if limit is None or self._usage(namespace)[index] < limit:
+                return ACCEPTED
+        return condition_false(
+            Reason.NOT_ALLOWED_BY_ZONE,
+            f"Namespace {namespace} has reached the Zone's limit on record sets for this grant. "
+            "Delete some, or ask the Zone's owner to raise maxRecordSets.",
+        )
+
+    def add(self, item: UnitRecordSet) -> None:
+        """Count an admitted record set."""
+        if item.record_set_namespace in self._counts:
+            self._counts[item.record_set_namespace].update(self._limits(item).keys())
+
+    def _usage(self, namespace: str) -> Counter[int]:
+        if namespace not in self._counts:
+            self._counts[namespace] = Counter()
+            for item in self._items:
+                # Terminating items do not count, so that a namespace at its limit can replace a record set.
+                if item.record_set_namespace == namespace and not item.deletion_requested:
+                    self.add(item)
+        return self._counts[namespace]
+
+    def _limits(self, item: UnitRecordSet) -> dict[int, int | None]:
+        """Return the limit of each grant that covers an item, by the index of the grant."""
+        if item.record_set_namespace == self._zone.meta.namespace:
+            return {}
+        labels = self._labels_of(item.record_set_namespace) or {}
+        return {
+            index: grant.max_record_sets
+            for index, grant in enumerate(self._zone.spec.allowed_record_sets)
+            if _matches_namespace(grant, labels) and any(_covers(record, item) for record in grant.records)
+        }
+
+
+def _grants_for(zone: Zone, labels: Mapping[str, str]) -> list[AllowedRecordSets]:
+    return [grant for grant in zone.spec.allowed_record_sets if _matches_namespace(grant, labels)]
+
+
+def _covers(record: RecordGrant, item: UnitRecordSet) -> bool:
+    return item.type in record.types and _matches_name(record, item.name)
 
 
 def _labels_unknown(namespace: str) -> ConditionResult:

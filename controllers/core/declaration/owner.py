@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Final
+from typing import Final, Protocol
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.record_set import RecordSet
@@ -31,6 +31,16 @@ from zonemodel.records import RecordType
 
 _MAX_SUBTREE_SCANS: Final = 32
 """Indexing the whole zone is faster than scanning it for more subtrees."""
+
+
+class AdmissionRule(Protocol):
+    """A rule for new record sets that depends on those admitted earlier."""
+
+    def check(self, item: UnitRecordSet) -> ConditionResult:
+        """Return why a new record set cannot be admitted, or ACCEPTED."""
+
+    def add(self, item: UnitRecordSet) -> None:
+        """Take an admitted record set into account."""
 
 
 class OcclusionIndex:
@@ -288,15 +298,18 @@ class OwnerIndex:
         """Add an item without checking for conflicts."""
         self._by_name.setdefault(item.name, []).append(OwnedRecord(item, claim_exists))
 
-    def admit(self, item: UnitRecordSet, occlusion: OcclusionIndex) -> ConditionResult:
-        """Add a new item unless it conflicts with an existing one."""
+    def admit(self, item: UnitRecordSet, *rules: AdmissionRule) -> ConditionResult:
+        """Add a new item here and to the `rules`, unless it conflicts with an existing item or a rule rejects it."""
         result = self._check_conflicts(item, self._by_name.get(item.name, ()))
-        if result.accepted:
-            result = occlusion.check(item)
-        if result.accepted:
-            self.add(item, claim_exists=True)
-            occlusion.add(item)
-        return result
+        if not result.accepted:
+            return result
+        for rule in rules:
+            if not (result := rule.check(item)).accepted:
+                return result
+        self.add(item, claim_exists=True)
+        for rule in rules:
+            rule.add(item)
+        return ACCEPTED
 
     def update(self, items: Iterable[UnitRecordSet]) -> dict[ObjectKey, ConditionResult]:
         """Replace existing items and return the conflicts. Earlier items win; a rejected item keeps its old value."""

@@ -18,6 +18,7 @@ from controllers.api.condition import (
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import PART_NAME
+from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
 from controllers.core.declaration.grant import evaluate_record_set_grant
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
 from controllers.core.providercontract.field import format_errors, validate_reference
@@ -58,6 +59,10 @@ def inherit_zone_result(zone_result: ConditionResult) -> ConditionResult:
         return condition_false(Reason.ZONE_NOT_ACCEPTED, f"The Zone is not accepted: {zone_result.reason}.")
     reason = zone_result.reason if zone_result.reason in _UNKNOWN_REASONS else Reason.ZONE_NOT_RESOLVED
     return condition_unknown(reason, f"Waiting for the Zone to be accepted: {zone_result.reason}.")
+
+
+def _check_eviction(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    return EVICTED if is_claim_evicted(claim, zone) else ACCEPTED
 
 
 def _check_provider_matches(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> ConditionResult:
@@ -105,6 +110,7 @@ def _check_payload(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Conditio
 
 
 RULES: Final[tuple[Rule, ...]] = (
+    _check_eviction,
     _check_provider_matches,
     _check_type_supported,
     _check_name,

@@ -35,7 +35,8 @@ from controllers.api.zone_history import (
     record_checksum,
 )
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.declaration.eviction import is_claim_evicted
+from controllers.core.zoneunit.inputs import CoreInformers, zone_key_of
 from controllers.runtime.controller import Controller, Requeue, old_and_new
 from controllers.runtime.writes import run_concurrently
 from kube.client import Client
@@ -191,11 +192,12 @@ class HistoryRecorder:
         if claim is None or (new and meta.generation != generation):
             meta = self._superseded.get((key, generation), meta)
         source = _find_source(meta)
-        if new is None:
-            author = meta.annotations.get(DELETED_BY_ANNOTATION, source or "")
+        if new is not None:
+            author = _find_editor(meta, old or {}, new)
+        elif claim is not None and self._is_evicted(claim):
+            author = "eviction"
         else:
-            changed = {name for name in new if old is None or old.get(name) != new[name]}
-            author = next((name for name, fields in meta.spec_managers if not changed.isdisjoint(fields)), "")
+            author = meta.annotations.get(DELETED_BY_ANNOTATION, source or "")
         return RecordChange(
             namespace=key.namespace,
             record_set=key.name,
@@ -204,6 +206,10 @@ class HistoryRecorder:
             old=old,
             new=new,
         )
+
+    def _is_evicted(self, claim: RecordSet) -> bool:
+        zone = self._informers.zones.get(zone_key_of(claim))
+        return zone is not None and is_claim_evicted(claim, zone)
 
     async def _reconcile(self, key: ObjectKey) -> Requeue | None:
         if pending := self._zones[key].pending:
@@ -271,7 +277,7 @@ class HistoryRecorder:
             log = spec.decode()
         except ValueError:
             log = []
-            spec = spec.model_copy(update={"log": ""})  # Start again, but keep the revision numbers.
+            spec = spec.model_copy(update={"log": "", "dropped": None})  # Start again, but keep the revision numbers.
         if spec.checksum == checksum:
             return spec
         # The time of a batch means that the batch is stored, so the recovered revision is never written without it.
@@ -327,6 +333,12 @@ async def _records_before(
 
 def _checksum_delta(changes: Iterable[RecordChange]) -> int:
     return reduce(xor, (record_checksum(each.key, content) for each in changes for content in (each.old, each.new)), 0)
+
+
+def _find_editor(meta: ObjectMeta, old: Content, new: Content) -> str:
+    """Return a field manager that owns one of the changed fields, or "". Clients choose this name themselves."""
+    changed = {name for name in new if old.get(name) != new[name]}
+    return next((name for name, fields in meta.spec_managers if not changed.isdisjoint(fields)), "")
 
 
 def _find_source(meta: ObjectMeta) -> str | None:

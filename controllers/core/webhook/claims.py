@@ -18,9 +18,11 @@ from controllers.api.record_withdrawal import (
     address_label,
     is_canonical_address,
 )
+from controllers.api.zone import Zone
 from controllers.api.zone_class import NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
+from controllers.core.declaration.name_servers import find_name_server, name_server_names
 from controllers.core.pattern import Pattern, PatternError
 from controllers.core.providercontract.compiler import ClaimKind, claim_variables
 from controllers.core.providercontract.contract import Contract, UnresolvedVersion
@@ -44,6 +46,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
+from zonemodel.hostname import hostnames_of, is_challenge
 from zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
 from zonemodel.records import (
     EXPECTED_OWNER,
@@ -224,7 +227,7 @@ EXPECTED_CONTROLLER_NAME: Final = (
 )
 
 MAX_DOMAINS: Final = 1024
-MAX_GUARD_RECORDS: Final = 2**31 - 1
+MAX_RECORD_COUNT: Final = 2**31 - 1
 
 _PATH: Final = re.compile(r"[A-Za-z0-9/._~%!$&'()*+,;=:-]+\Z")
 
@@ -304,7 +307,7 @@ def _validate_change_guard(guard: Field) -> Iterator[FieldError]:
     if percent.present:
         yield from require_integer(percent, 1, 100)
     if records.present:
-        yield from require_integer(records, 0, MAX_GUARD_RECORDS)
+        yield from require_integer(records, 0, MAX_RECORD_COUNT)
 
 
 MAX_GRANTS: Final = 64
@@ -348,6 +351,8 @@ def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
     namespaces, records = grant.child("namespaces"), grant.child("records")
     errors = list(require_object(namespaces, "an object with a namespace selector"))
     yield from errors or require_selector(namespaces.child("selector"))
+    if grant.child("maxRecordSets").present:
+        yield from require_integer(grant.child("maxRecordSets"), 0, MAX_RECORD_COUNT)
     errors = list(require_list(records, "a non-empty list of objects with name and types", MAX_PATTERNS))
     yield from errors
     if errors:
@@ -380,6 +385,33 @@ def _validate_types(types: Field) -> Iterator[FieldError]:
     yield from validate_unique(items, lambda item: item.text, "type")
 
 
+MAX_EVICTIONS: Final = 256
+
+
+def _validate_evictions(evictions: Field, zone_namespace: str | None) -> Iterator[FieldError]:
+    if not evictions.present or evictions.value == []:
+        return
+    errors = list(require_list(evictions, "a list of objects with namespace, name and type", MAX_EVICTIONS))
+    yield from errors
+    if errors:
+        return
+    for entry in evictions.items():
+        namespace, name, record_type = entry.child("namespace"), entry.child("name"), entry.child("type")
+        if not _is_namespace_name(namespace):
+            yield namespace.error(EXPECTED_NAMESPACE_NAME)
+        elif namespace.text == zone_namespace:
+            yield namespace.error("another namespace than the Zone's (delete your own RecordSets instead)")
+        if name.present:
+            yield from require_string(name, EXPECTED_OWNER)
+            yield from validate_owner_field(name)
+        if record_type.present:
+            yield from validate_type(record_type)
+
+
+def _is_namespace_name(field: Field) -> bool:
+    return field.text is not None and "." not in field.text and not list(require_object_name(field))
+
+
 ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider")
 
 
@@ -398,6 +430,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
     errors += rules.validate()
     errors += validate_host(spec.child("domainName"))
     errors += validate_grants(spec.child("allowedRecordSets"))
+    errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)
     return errors or rules.failures
 
 
@@ -444,6 +477,19 @@ def record_set_warnings(new: Manifest, domain: str | None) -> Iterator[str]:
     if target and "." not in target:
         hint = f'; did you mean "{target}.{domain}"?' if domain else ""
         yield f'spec.cname.target is absolute, so "{target}" is a top-level domain{hint}'
+
+
+def tenant_warnings(new: Manifest, namespace: str, zone: Zone) -> Iterator[str]:
+    """Yield warnings if a valid RecordSet in another namespace's Zone is evicted or uses a name server's name."""
+    if namespace == zone.meta.namespace:
+        return
+    spec = Field("", new).child("spec")
+    name, record_type = spec.child("name").text or "", spec.child("type").text or ""
+    if any(entry.namespace == namespace and entry.covers(name, record_type) for entry in zone.spec.evictions or ()):
+        yield f"the owner of Zone {zone.key} has evicted {name} {record_type}, so it will not be published"
+    hostnames = () if is_challenge(name) else hostnames_of(name, record_type)  # Grants can allow a challenge.
+    if server := find_name_server(name_server_names(zone, None), name, record_type, hostnames):
+        yield f"{server} is a name server of Zone {zone.key}, so other namespaces cannot publish new records for it"
 
 
 def _require_record_identity(spec: Field) -> Iterator[FieldError]:
@@ -537,7 +583,7 @@ def require_reservation(ref: Field) -> Iterator[FieldError]:
     yield from require_string(kind, "a kind in CamelCase")
     if kind.text and (len(kind.text) > MAX_KIND_CHARS or not _KIND.match(kind.text)):
         yield kind.error(f"a kind in CamelCase, at most {MAX_KIND_CHARS} characters")
-    if namespace.present and (namespace.text is None or "." in namespace.text or list(require_object_name(namespace))):
+    if namespace.present and not _is_namespace_name(namespace):
         yield namespace.error(EXPECTED_NAMESPACE_NAME)
     yield from require_object_name(ref.child("name"))
     yield from _require_bounded(ref.child("uid"), "the UID of the object", MAX_UID_CHARS)

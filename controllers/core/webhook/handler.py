@@ -27,6 +27,7 @@ from controllers.core.webhook.claims import (
     Resolution,
     provider_ref,
     record_set_warnings,
+    tenant_warnings,
     validate_record_set,
     validate_waiver,
     validate_withdrawal,
@@ -288,7 +289,10 @@ class AdmissionHandlers:
                 if zone and error.field == "spec.provider" and request.old is None:  # A tenant cannot read the Zone.
                     errors[index] = replace(error, allowed=f"{error.allowed}; {format_provider_hint(zone)}")
             return deny(request, errors)
-        return allow(request.uid, list(record_set_warnings(request.object, domain)))
+        warnings = list(record_set_warnings(request.object, domain))
+        if zone is not None:
+            warnings += tenant_warnings(request.object, request.namespace, zone)
+        return allow(request.uid, warnings)
 
     async def _validate_withdrawal(self, request: AdmissionRequest) -> list[FieldError]:
         resolution = None if _is_unchanged("spec", request) else await self._resolve(request)

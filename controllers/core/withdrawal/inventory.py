@@ -7,7 +7,8 @@ rejected.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -76,9 +77,11 @@ def evaluate_withdrawal(claim: RecordWithdrawal, zone: Zone, inputs: ZoneInputs)
     return next((result for rule in RULES if not (result := rule(claim, zone, inputs)).accepted), ACCEPTED)
 
 
-def limit_exceeded(count: int) -> WithdrawalAcceptance:
+def limit_exceeded(claims: Sequence[RecordWithdrawal]) -> WithdrawalAcceptance:
+    namespace, count = Counter(sorted(claim.meta.namespace for claim in claims)).most_common(1)[0]
     return invalid_withdrawal(
-        f"The Zone has {count} RecordWithdrawals, but the limit is {MAX_WITHDRAWALS}. Delete some to resume verification."
+        f"The Zone has {len(claims)} RecordWithdrawals, but the limit is {MAX_WITHDRAWALS}. "
+        f"Namespace {namespace} has the most ({count}). Delete some to resume verification."
     )
 
 
@@ -210,7 +213,7 @@ def _evaluate_without_zone_unit(claim: RecordWithdrawal, zone: Zone, inputs: Zon
 
 def _reject_all(claims: list[RecordWithdrawal], before: Mapping[ObjectKey, UnitWithdrawal]) -> WithdrawalInventory:
     """Reject all withdrawals of a zone that exceeds the limit. Existing items stay, disallowed and without waivers."""
-    rejection = limit_exceeded(len(claims))
+    rejection = limit_exceeded(claims)
     existing = {claim.key for claim in claims}
     retained = tuple(_as_disallowed(item) for key, item in sorted(before.items()) if key in existing)
     return WithdrawalInventory({claim.key: rejection for claim in claims}, retained)

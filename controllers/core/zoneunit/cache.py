@@ -14,6 +14,7 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.core.declaration.name_servers import name_server_names
 from controllers.core.declaration.owner import PairRules, PairValidator, validate_cname_exclusivity
 from controllers.core.declaration.payload_rule import AcceptanceResult, resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_record_set
@@ -237,10 +238,11 @@ class CompositionCache:
             del self._pairs[pair]
 
     def _invalidate_if_changed(self, zone: Zone, inputs: ZoneInputs) -> None:
-        """Clear the cached evaluations if the Zone or its Provider has changed."""
+        """Clear the cached evaluations if the Zone, its own name servers or its Provider have changed."""
         versions, provider = inputs.versions, inputs.provider
         provider_revision = (provider.meta.uid, provider.meta.generation) if provider is not None else None
-        cache_key = (zone.meta.uid, zone.meta.generation, versions.served, versions.storage, provider_revision)
+        zone_revision = (zone.meta.uid, zone.meta.generation, name_server_names(zone, inputs.zone_class))
+        cache_key = (zone_revision, versions.served, versions.storage, provider_revision)
         if cache_key != self._cache_key:
             self._cache_key = cache_key
             self._zone = None

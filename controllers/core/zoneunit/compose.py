@@ -16,7 +16,9 @@ from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
-from controllers.core.declaration.grant import evaluate_record_set_grant
+from controllers.core.declaration.eviction import EVICTED, is_claim_evicted, is_item_evicted
+from controllers.core.declaration.grant import GrantUsage, evaluate_record_set_grant
+from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
 from controllers.core.declaration.payload_rule import resolve_conversion
 from controllers.core.declaration.record_rule import evaluate_zone_ref, inherit_zone_result
@@ -110,6 +112,7 @@ def compose(inputs: ZoneInputs, cache: CompositionCache | None = None) -> Compos
     cache = cache or CompositionCache()
     cache.refresh_stale_results(inputs.record_sets, inputs.units)
     composition = _compose_committed(inputs, cache)
+    composition = _with_evictions(composition, inputs)
     composition = _with_withdrawals(composition, inputs)
     results = {**composition.record_results, **_foreign_finalizer_results(inputs, composition.current)}
     return replace(composition, stale_results=frozenset(cache.stale_results), record_results=results)
@@ -122,6 +125,32 @@ def _foreign_finalizer_results(inputs: ZoneInputs, current: MergedZoneUnit) -> R
         for claim in inputs.record_sets
         if claim.key not in current.items and has_only_foreign_finalizers(claim.meta)
     }
+
+
+def _with_evictions(composition: Composition, inputs: ZoneInputs) -> Composition:
+    """Request the deletion of evicted items.
+
+    This comes last, because a tenant can influence everything that delays a deletion: the change guard, replacements,
+    unfinished dynamic updates and the absence of its RecordSet.
+    """
+    zone = inputs.zone
+    if zone is None or not zone.spec.evictions or not check_zone_unit_binding(zone, inputs).accepted:
+        return composition
+    claims = {claim.key: claim for claim in inputs.record_sets}
+    specs = {unit.spec.part: unit.spec for unit in inputs.units} if composition.parts is None else composition.parts
+    suspects = {entry.namespace for entry in zone.spec.evictions}
+    changed = {}
+    for part, spec in specs.items():
+        # Only a pending RecordSet can be evicted through its labels, because it never converges again.
+        candidates = (item for item in spec.record_sets if item.record_set_namespace in suspects or item.key in claims)
+        evicted = {item.key for item in candidates if is_item_evicted(item, claims.get(item.key), zone)}
+        if evicted:
+            update = {"allowed": False, "deletion_requested": True}
+            items = tuple(item.model_copy(update=update) if item.key in evicted else item for item in spec.record_sets)
+            changed[part] = spec.model_copy(update={"record_sets": items})
+    if not changed or composition.delete_units:
+        return composition
+    return replace(composition, parts={**specs, **changed})
 
 
 def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Composition:
@@ -337,12 +366,14 @@ class _ZoneComposer:
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()
-        self._admit(additions)
+        hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim)
+        self._admit(additions, hostnames)
         held = hold_in_accepted_zone(self.draft, additions)
+        zone_result = self._add_warnings(hostnames)
         self._mark_stale_results()
         return Composition(
             self.current,
-            ACCEPTED,
+            zone_result,
             self.draft.results,
             self._build_parts(pending, additions),
             zone_needs_finalizer=True,
@@ -379,7 +410,8 @@ class _ZoneComposer:
         if is_other_record or may_be_replaced(draft, item):
             draft.request_deletion(key)
             message = f"Waiting for the previous {item.type} record set at {item.name} to be deleted."
-            draft.results[key] = condition_unknown(Reason.RECONCILING, message)
+            waiting = condition_unknown(Reason.RECONCILING, message)
+            draft.results[key] = EVICTED if is_claim_evicted(claim, self.zone) else waiting
             return
         self._evaluate_owner(claim, item)
 
@@ -413,7 +445,7 @@ class _ZoneComposer:
         without_item = (claim for key, claim in self.draft.claims.items() if key not in self.draft.items)
         return sort_by_age(claim for claim in without_item if not claim.deleting)
 
-    def _admit(self, additions: Sequence[RecordSet]) -> None:
+    def _admit(self, additions: Sequence[RecordSet], hostnames: HostnameIndex) -> None:
         """Add the new RecordSets that are valid and have no conflicts."""
         if not additions:
             return
@@ -421,19 +453,31 @@ class _ZoneComposer:
         related = find_related(draft.items, additions)
         owners = self._build_owner_index(related)
         occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related))
-        for claim in additions:
+        usage = GrantUsage(self.zone, draft.inputs.labels_of, draft.items.values())
+        for claim in sorted(additions, key=hostnames.is_newcomer):
             evaluated = self.cache.evaluate(claim, self.zone, draft.inputs)
             if isinstance(evaluated, ConditionResult):
                 draft.results[claim.key] = evaluated
                 continue
-            result = draft.results[claim.key] = owners.admit(evaluated, occlusion)
+            result = draft.results[claim.key] = owners.admit(evaluated, occlusion, hostnames, usage)
             if result.accepted:
                 draft.items[claim.key] = evaluated
+
+    def _add_warnings(self, hostnames: HostnameIndex) -> ConditionResult:
+        """Warn about published records that could not be admitted today, and return the Zone's Accepted result."""
+        results = self.draft.results
+        accepted = [self.draft.items[key] for key, result in results.items() if result.accepted]
+        zone_result, warnings = hostnames.warn(accepted)
+        results.update(warnings)
+        return zone_result
+
+    def _find_claim(self, key: ObjectKey) -> RecordSet | None:
+        return self.draft.claims.get(key) or self.cache.converged.get(key)
 
     def _build_owner_index(self, keys: Sequence[ObjectKey]) -> OwnerIndex:
         owners = OwnerIndex(self.cache.pair_validator(), self.draft.inputs.has_atomic_replacement)
         for key in keys:
-            owners.add(self.draft.items[key], claim_exists=key in self.draft.claims or key in self.cache.converged)
+            owners.add(self.draft.items[key], claim_exists=self._find_claim(key) is not None)
         return owners
 
     def _mark_stale_results(self) -> None:

@@ -15,6 +15,7 @@ from datetime import datetime, timedelta
 from typing import Final, TypeVar
 
 from controllers.api.condition import (
+    ACCEPTED,
     RECORD_SET_REASONS,
     ZONE_REASONS,
     Condition,
@@ -146,6 +147,7 @@ class CoreReconciler:
         informers: CoreInformers,
         recorder: EventRecorder,
         *,
+        endpoint_namespace: str | None = None,
         converter: Converter | None = None,
         wall_clock: Callable[[], datetime] = utc_now,
         clock: Callable[[], float] = time.monotonic,
@@ -153,6 +155,7 @@ class CoreReconciler:
         self._client = client
         self._informers = informers
         self._recorder = recorder
+        self._endpoint_namespaces = frozenset([endpoint_namespace] if endpoint_namespace else [])
         self._wall_clock = wall_clock
         self._clock = clock
         self._expectations = Expectations(clock)
@@ -233,7 +236,8 @@ class CoreReconciler:
         return composition, remaining_s
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
-        return with_pending_claims(gather(self._informers, self._contracts, key, cache.namespaces), cache)
+        inputs = gather(self._informers, self._contracts, key, cache.namespaces)
+        return with_pending_claims(replace(inputs, endpoint_namespaces=self._endpoint_namespaces), cache)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
         """Evaluate uncached RecordSets in time slices, and return whether other tasks ran in between."""
@@ -464,7 +468,8 @@ def _changed_record_sets(
             yield claim, projected
             continue
         cache.mark_up_to_date(key, cache_key)
-        if acceptance.accepted:
+        # A warning depends on other RecordSets, so it is evaluated again in every reconcile.
+        if acceptance == ACCEPTED:
             cache.mark_if_converged(claim, item)
 
 

@@ -35,6 +35,7 @@ from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitStatus
 from controllers.core.declaration.authority import ZoneDirectory, admission_order, domain_keys, overlap_keys
+from controllers.core.declaration.hostname import guess_endpoint_namespaces
 from controllers.core.providercontract.compiler import ClaimKind
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.providercontract.conversion import describe_conversion, plan_conversion
@@ -53,6 +54,7 @@ from controllers.core.zoneunit.inputs import (
     zone_key_of,
 )
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hostname import hostnames_of
 from zonemodel.name import Fqdn, NameTree, relative_to
 from zonemodel.records import RecordType
 from zonemodel.records.address import format_address
@@ -321,13 +323,15 @@ def find_rejection(
 
     RecordSets must be indexed by ZONE_INDEX.
     """
-    existing, names = informers.record_sets.by_index(ZONE_INDEX, zone), {claim.spec.name for claim in changed}
+    existing = informers.record_sets.by_index(ZONE_INDEX, zone)
+    names = {name for claim in changed for name in _names_of(claim)}
     inputs = gather(informers, contracts, zone, (claim.meta.namespace for claim in (*existing, *changed)))
     composed = {item.key: item.observed_generation for unit in inputs.units for item in unit.spec.record_sets}
     # Items stay as they are without their RecordSets, so unrelated RecordSets need no evaluation.
-    related = (each for each in existing if each.spec.name in names or composed.get(each.key) != each.meta.generation)
+    related = (each for each in existing if _names_of(each) & names or composed.get(each.key) != each.meta.generation)
     claims = {claim.key: claim for claim in (*related, *changed)}
-    composition = compose(replace(inputs, record_sets=tuple(claims.values())))
+    endpoint_namespaces = guess_endpoint_namespaces(claims.values())
+    composition = compose(replace(inputs, record_sets=tuple(claims.values()), endpoint_namespaces=endpoint_namespaces))
     for claim in changed:
         if claim.key in composition.blocked:
             message = "The change guard of the ZoneClass would block this change. Change fewer record sets at a time."
@@ -335,6 +339,11 @@ def find_rejection(
         if not (result := composition.record_results.get(claim.key, ACCEPTED)).accepted:
             return result.status, f"{claim.spec.name} {claim.spec.type}: {result.message}"
     return None
+
+
+def _names_of(claim: RecordSet) -> set[str]:
+    """Return the names through which a RecordSet can conflict with another one."""
+    return {claim.spec.name, *hostnames_of(claim.spec.name, claim.spec.type)}
 
 
 def diff_fields(before: Any, after: Any, path: str = "") -> Iterator[FieldChange]:
@@ -450,6 +459,7 @@ class _IndexedState:
             waivers={name: tuple(self._waivers.get(name, ())) for name in claimants},
             withdrawal_versions=resolve_withdrawal_versions(self._contracts, provider, withdrawals),
             authority=self._directory.evaluate(zone),
+            endpoint_namespaces=guess_endpoint_namespaces(claims),
         )
 
 

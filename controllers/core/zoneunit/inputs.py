@@ -52,6 +52,7 @@ class ZoneInputs:
     `units` is sorted by part number, `waivers` is keyed by namespace and `withdrawal_versions` by version name.
     While `batch_window_open` is true, changes subject to the change guard are deferred. A deletion requested
     after the timestamp `replacement_cutoff` may wait for the other deletions that its replacement needs.
+    The RecordSets in `endpoint_namespaces` are generated for other namespaces, which their labels name.
     """
 
     key: ObjectKey
@@ -70,6 +71,7 @@ class ZoneInputs:
     waivers: Mapping[str, tuple[RecordWithdrawalWaiver, ...]] = field(default_factory=dict)
     withdrawal_versions: Mapping[str, Resolution] = field(default_factory=dict)
     authority: AuthorityResult = field(default_factory=AuthorityResult)
+    endpoint_namespaces: frozenset[str] = frozenset()
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""

@@ -260,9 +260,12 @@ def _current_zone_conditions(zone: Zone, unit: ZoneUnit) -> tuple[Condition, ...
 
 
 def _accepted_condition(acceptance: ConditionResult, results: Iterable[Condition], generation: int) -> Condition:
-    if acceptance.accepted:
-        return _project_condition(results, ConditionType.ACCEPTED, generation)
-    return build_condition(ConditionType.ACCEPTED, acceptance, generation)
+    if not acceptance.accepted:
+        return build_condition(ConditionType.ACCEPTED, acceptance, generation)
+    condition = _project_condition(results, ConditionType.ACCEPTED, generation)
+    if acceptance.message and condition.status is ConditionStatus.TRUE:
+        return condition.model_copy(update={"message": acceptance.message})  # The core controller has a warning.
+    return condition
 
 
 def _pending_result(claim: RecordSet, acceptance: ConditionResult, item: UnitRecordSet | None) -> ConditionResult:

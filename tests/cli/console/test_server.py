@@ -199,3 +199,15 @@ async def test_pod_metrics_are_read_through_the_api_server() -> None:
     task.cancel()
     await asyncio.wait([task])
     assert traffic.samples[0].counts == {"/api/v1/namespaces/dns/pods/a:8080/proxy/metrics": {"NOERROR": 4}}
+
+
+async def test_owner_can_evict_and_lift(url: str, cli: Cli, namespace: str, served_zone: str) -> None:
+    path, form = f"/zones/{namespace}/zone/evictions", {"namespace": "shop", "name": f"www.{served_zone}", "type": ""}
+    async with sign_in(url) as session:
+        assert (await session.send(path, form | {"namespace": namespace}))[0] == 422
+        confirm = form_value((await session.send(path, form))[1], "confirm")
+        assert "evictions" not in await asyncio.to_thread(cli.ok, "get", "zone", "zone", "-o", "json")
+        assert "Lift the eviction of the records at www" in (await session.send(path, form | {"confirm": confirm}))[1]
+        text = (await session.send(path, form | {"lift": ""}))[1]
+        assert "Lifted" in text
+        assert "Lift the eviction" not in text

@@ -389,3 +389,15 @@ def test_generated_records_do_not_move_to_another_namespaces_child_zone(cluster:
     cluster.zone(PARENT, "b team NS", "c .* A")
     cluster.record("c www.team", labels={MANAGED_BY_LABEL: ENDPOINT_MANAGER})
     assert cluster.zone(CHILD, "c www A") == DENIED
+
+
+def test_granted_child_zone_cannot_capture_a_name_server(cluster: Cluster) -> None:
+    servers = {"nameServers": [{"name": "ns1.team.example.com"}]}
+    shared = build.zone_class(allowedZones={"namespaces": {"from": "All"}}, parameters=servers)
+    cluster.classes[shared.key] = shared
+    cluster.zone(PARENT, "b .* NS")
+    assert (cluster.zone(CHILD), cluster.zone("b/other.example.com")) == (DENIED, OK)
+    assert cluster.directory.evaluate(cluster.zones[key(CHILD)]).result.message.startswith("team.example.com contains")
+    cluster.declare("a/team.example.com")
+    assert not cluster.directory.is_denied(cluster.zones.pop(key("a/team.example.com")))
+    assert (cluster.record("a team ns1.team.example.com"), cluster.reason(CHILD)) == (OK, OK)

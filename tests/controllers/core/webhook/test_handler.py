@@ -330,3 +330,16 @@ async def test_missing_and_invalid_fields_are_reported_together() -> None:
 
     fields = {cause["field"] for cause in response["status"]["details"]["causes"]}
     assert fields == {"spec.controllerName", "spec.parameters.policy", "spec.identityRef"}
+
+
+@pytest.mark.parametrize(("name", "warning"), [("ns1", "is a name server"), ("old", "has evicted"), ("www", None)])
+async def test_tenant_is_warned_about_records_that_will_not_be_published(name: str, warning: str | None) -> None:
+    stored = zone({"spec.evictions": [{"namespace": "tenant", "name": "old"}]})
+    parent = parse_zone(stored | {"status": {"nameServers": ["ns1.example.com"]}})
+    for namespace in ("tenant", parent.meta.namespace):
+        changes = {"metadata.namespace": namespace, "spec.zoneRef": parent.key._asdict(), "spec.name": name}
+        body = review("recordsets", "CREATE", record_set("A", changes))
+        response = await send_review(FakeReader(zones={parent.key: parent}), "recordsets", None, body)
+        assert response["allowed"]
+        expected = [True] if warning and namespace == "tenant" else []
+        assert [str(warning) in each for each in response.get("warnings", ())] == expected

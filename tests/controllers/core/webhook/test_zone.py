@@ -207,3 +207,20 @@ def test_all_errors_are_reported_in_validation_order() -> None:
         "spec.domainName",
         f"{GRANT_PATH}.records[0].name.pattern",
     ]
+
+
+@pytest.mark.parametrize(
+    ("entry", "field"),
+    [
+        ({"namespace": "shop", "name": "*.www", "type": "A"}, None),
+        ({}, "namespace"),
+        ({"namespace": "a.b"}, "namespace"),
+        ({"namespace": zone()["metadata"]["namespace"]}, "namespace"),
+        ({"namespace": "shop", "name": ""}, "name"),
+        ({"namespace": "shop", "name": "www.*"}, "name"),
+        ({"namespace": "shop", "type": "a"}, "type"),
+    ],
+)
+def test_eviction_must_be_able_to_match(entry: dict[str, str], field: str | None) -> None:
+    expected = {f"spec.evictions[0].{field}"} if field else set()
+    assert {error.field for error in validate({"spec.evictions": [entry]})} == expected

@@ -1,0 +1,179 @@
+"""The hostname rule: the records that a client combines for one hostname have one owner.
+
+A client treats A, AAAA, CNAME, HTTPS and SVCB records as one answer, and a certificate authority issues a certificate
+to whoever controls `_acme-challenge`. A tenant that adds one of them to another's hostname takes over its traffic.
+
+A hostname belongs to the tenant with the oldest such record in the ZoneUnit, and the names of the zone's name servers
+belong to the Zone's namespace. That namespace can add records to any hostname. Records that were published before they
+violated the rule stay, with a warning.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false
+from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.declaration.grant import is_certificate_issuer
+from controllers.core.declaration.name_servers import find_name_server, name_server_names
+from controllers.core.zoneunit.inputs import ZoneInputs
+from kube.objects import ObjectKey
+from kube.text import format_list
+from zonemodel.hostname import hostnames_of, is_challenge
+
+MAX_LISTED_RECORD_SETS: Final = 5
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class _Holder:
+    """A record set that claims a hostname. The oldest sorts first, and one without a RecordSet last."""
+
+    is_orphan: bool
+    created: str
+    key: ObjectKey
+    tenant: str
+    description: str
+    is_terminating: bool
+
+
+class HostnameIndex:
+    """The owners of the hostnames that `inputs.record_sets` use.
+
+    Args:
+        items: All of the zone's items.
+        claim_of: Returns the RecordSet of an item, or None if it is missing.
+    """
+
+    def __init__(
+        self,
+        zone: Zone,
+        inputs: ZoneInputs,
+        items: Mapping[ObjectKey, UnitRecordSet],
+        claim_of: Callable[[ObjectKey], RecordSet | None],
+    ) -> None:
+        self._zone = zone
+        self._inputs = inputs
+        self._claim_of = claim_of
+        self._name_servers = name_server_names(zone, inputs.zone_class)
+        self._holders: dict[str, list[_Holder]] = defaultdict(list)
+        # The Zone's namespace is never refused, so a zone with one tenant needs no scan.
+        foreign = (claim for claim in inputs.record_sets if self._tenant(claim.key) != zone.meta.namespace)
+        self._hostnames = {name for claim in foreign for name in hostnames_of(claim.spec.name, claim.spec.type)}
+        for item in items.values() if self._hostnames else ():
+            if item.name in self._hostnames or item.name.startswith("_"):
+                self.add(item)
+
+    def add(self, item: UnitRecordSet) -> None:
+        """Add an admitted record set."""
+        claim = self._claim_of(item.key)
+        holder = _Holder(
+            is_orphan=claim is None,
+            created=claim.meta.creation_timestamp if claim is not None else "",
+            key=item.key,
+            tenant=self._tenant(item.key),
+            description=f"RecordSet {item.key} ({item.type} at {item.name})",
+            is_terminating=item.deletion_requested,
+        )
+        for hostname in self._hostnames.intersection(self._claimed_hostnames(item)):
+            self._holders[hostname].append(holder)
+
+    def is_newcomer(self, claim: RecordSet) -> bool:
+        """Return whether a new RecordSet's hostname has records of other tenants only, even terminating ones.
+
+        Admit the other RecordSets first. A tenant that replaces its last record, for example a CNAME by an A record,
+        would otherwise lose the hostname to an older RecordSet that waits for it.
+        """
+        names = hostnames_of(claim.spec.name, claim.spec.type)
+        tenants = {holder.tenant for name in names for holder in self._holders.get(name, ())}
+        return bool(tenants) and self._tenant(claim.key) not in tenants
+
+    def check(self, item: UnitRecordSet) -> ConditionResult:
+        """Return RecordSetConflict if a new record set is for another tenant's hostname."""
+        for violation in self._violations(item):
+            return condition_false(Reason.RECORD_SET_CONFLICT, f"{violation}. Use another name, or ask its owner.")
+        return ACCEPTED
+
+    def warn(self, items: Collection[UnitRecordSet]) -> tuple[ConditionResult, dict[ObjectKey, ConditionResult]]:
+        """Return the Accepted results of the Zone, and of those published `items` that need a warning."""
+        warnings, offenders = {}, []
+        for item in items:
+            if item.deletion_requested:
+                continue
+            if violation := next(self._violations(item), None):
+                offenders.append(item.key)
+                warnings[item.key] = _warning(f"{violation}. The records stay published, but cannot be re-created.")
+            elif intruder := next(self._intruders(item), None):
+                warnings[item.key] = _warning(
+                    f"Namespace {intruder.tenant} also has records for this hostname: {intruder.description}. "
+                    "Ask it to delete them, or ask the Zone's owner to evict them."
+                )
+        if not offenders:
+            return ACCEPTED, warnings
+        listed = format_list(sorted(offenders), MAX_LISTED_RECORD_SETS)
+        summary = f"RecordSets use names that belong to other namespaces: {listed}. See `dns-api zone evict --help`."
+        return _warning(summary), warnings
+
+    def _violations(self, item: UnitRecordSet) -> Iterator[str]:
+        tenant, zone_owner = self._tenant(item.key), self._zone.meta.namespace
+        if tenant == zone_owner:
+            return
+        hostnames = self._claimed_hostnames(item)
+        if server := find_name_server(self._name_servers, item.name, item.type, hostnames):
+            yield f"{server} is a name server of the zone, so it belongs to namespace {zone_owner}"
+        for hostname in hostnames:
+            owner = min(self._current_holders(hostname), default=None)
+            if owner is not None and owner.tenant != tenant:
+                yield f"The hostname {hostname} belongs to namespace {owner.tenant}, which has {owner.description}"
+
+    def _intruders(self, item: UnitRecordSet) -> Iterator[_Holder]:
+        """Yield the records that other granted namespaces have for an item's hostname."""
+        tenant = self._tenant(item.key)
+        welcome = (tenant, self._zone.meta.namespace)
+        for hostname in self._claimed_hostnames(item):
+            holders = sorted(self._current_holders(hostname))
+            if holders and holders[0].tenant == tenant:
+                yield from (holder for holder in holders if holder.tenant not in welcome)
+
+    def _current_holders(self, hostname: str) -> list[_Holder]:
+        holders = self._holders.get(hostname, [])
+        if self._inputs.has_atomic_replacement:  # A terminating item can be replaced at once.
+            return [holder for holder in holders if not holder.is_terminating]
+        return holders
+
+    def _claimed_hostnames(self, item: UnitRecordSet) -> tuple[str, ...]:
+        """Return the hostnames that an item claims. Challenges of those who get certificates for others claim none."""
+        hostnames = hostnames_of(item.name, item.type)
+        if not is_challenge(item.name):
+            return hostnames
+        tenant = self._tenant(item.key)
+        if tenant == self._zone.meta.namespace:
+            return ()
+        labels = self._inputs.labels_of(tenant) or {}
+        return tuple(name for name in hostnames if not is_certificate_issuer(self._zone, labels, item, name))
+
+    def _tenant(self, key: ObjectKey) -> str:
+        """Return the namespace that a RecordSet acts for. Anyone can set the label, so it counts only where trusted."""
+        claim = self._claim_of(key) if key.namespace in self._inputs.endpoint_namespaces else None
+        return claim.meta.labels.get(OWNER_NAMESPACE_LABEL, key.namespace) if claim is not None else key.namespace
+
+
+def guess_endpoint_namespaces(claims: Iterable[RecordSet]) -> frozenset[str]:
+    """Return the namespaces that appear to hold other namespaces' endpoint records.
+
+    This trusts labels, so it is only for previews, which do not know the manager's configuration.
+    """
+    return frozenset(
+        claim.meta.namespace
+        for claim in claims
+        if claim.meta.labels.get(OWNER_NAMESPACE_LABEL, claim.meta.namespace) != claim.meta.namespace
+    )
+
+
+def _warning(message: str) -> ConditionResult:
+    return replace(ACCEPTED, message=f"Warning: {message}")

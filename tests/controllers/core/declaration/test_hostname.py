@@ -1,0 +1,180 @@
+"""One owner per hostname, and the names of the zone's name servers."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.condition import ACCEPTED
+from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.zone import ZoneStatus
+from controllers.core.declaration.hostname import HostnameIndex, guess_endpoint_namespaces
+from controllers.core.declaration.name_servers import name_server_names
+from tests.controllers.core import build
+from tests.controllers.core.declaration.tenants import SharedZone, grant
+
+OK, CONFLICT = "Accepted", "RecordSetConflict"
+
+
+@pytest.mark.parametrize(
+    ("other", "reason"),
+    [
+        ("shop AAAA", CONFLICT),
+        ("shop HTTPS", CONFLICT),
+        ("shop SVCB", CONFLICT),
+        ("_8443._https.shop HTTPS", CONFLICT),
+        ("_8443._https.shop CNAME", CONFLICT),
+        ("_dns.shop SVCB", CONFLICT),
+        ("_acme-challenge.shop TXT", CONFLICT),
+        ("_acme-challenge.shop CNAME", CONFLICT),
+        ("_acme-challenge.shop NS", CONFLICT),
+        ("_account._acme-challenge.shop TXT", CONFLICT),
+        ("shop TXT", OK),
+        ("shop MX", OK),
+        ("key._domainkey.shop CNAME", OK),
+        ("api.shop A", OK),
+        ("_acme-challenge.api.shop TXT", OK),
+    ],
+)
+def test_hostname_has_one_owner_among_granted_namespaces(other: str, reason: str) -> None:
+    for first, second in (("a shop A", f"b {other}"), (f"b {other}", "a shop A")):
+        zone = SharedZone()
+        assert (zone.add(first), zone.add(second)) == (OK, reason)
+    zone = SharedZone()
+    assert (zone.add("a shop A"), zone.add(f"a {other}")) == (OK, OK)
+
+
+def test_oldest_new_record_set_takes_the_hostname() -> None:
+    zone = SharedZone()
+    for text in ("b shop AAAA", "a shop A", "b shop HTTPS"):
+        zone.declare(text)
+    assert zone.published() == {"b shop AAAA", "b shop HTTPS"}
+    assert "belongs to namespace b" in zone.result("a shop A").message
+
+
+@pytest.mark.parametrize(("wildcard", "challenge"), [("*.apps", "_acme-challenge.apps"), ("*", "_acme-challenge")])
+def test_challenge_belongs_to_the_wildcard_too(wildcard: str, challenge: str) -> None:
+    zone = SharedZone()
+    assert (zone.add(f"a {wildcard} A"), zone.add(f"b {challenge} TXT")) == (OK, CONFLICT)
+
+
+def test_zone_owner_can_join_any_hostname_and_keeps_its_own() -> None:
+    zone = SharedZone()
+    joined = ("team _acme-challenge.shop TXT", "a shop A", "team shop HTTPS", "a shop AAAA")
+    assert {zone.add(each) for each in joined} == {OK}
+    assert {zone.result(each) for each in joined} == {ACCEPTED}
+    assert (zone.add("team www A"), zone.add("a www AAAA")) == (OK, CONFLICT)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "reason"),
+    [(r"_acme-challenge\..*", OK), (r"_.*", CONFLICT), (r"(_acme-challenge\.)?shop", CONFLICT)],
+)
+def test_only_an_explicit_challenge_grant_makes_a_certificate_issuer(pattern: str, reason: str) -> None:
+    for texts in (("a shop A", "c _acme-challenge.shop TXT"), ("c _acme-challenge.shop TXT", "a shop A")):
+        zone = SharedZone(grant("a"), grant("c", pattern, "TXT"), grant("c", r"_acme-challenge\.other", "TXT"))
+        assert [zone.add(each) for each in texts] == [OK, reason]
+
+
+def test_owner_keeps_the_hostname_while_it_replaces_its_only_record() -> None:
+    zone = SharedZone()
+    assert (zone.add("a shop CNAME"), zone.add("b shop AAAA")) == (OK, CONFLICT)
+    zone.delete("a shop CNAME")
+    zone.declare("a shop A")
+    assert zone.published() == {"a shop A"}
+
+
+@pytest.mark.parametrize("atomic", [True, False])
+def test_hostname_passes_on_when_its_records_are_deleted(atomic: bool) -> None:
+    zone = SharedZone(atomic=atomic)
+    assert (zone.add("a shop A"), zone.add("b shop AAAA")) == (OK, CONFLICT)
+    zone.delete("a shop A")
+    assert zone.published() == ({"b shop AAAA"} if atomic else set())
+    zone.finish_deletions()
+    assert zone.published() == {"b shop AAAA"}
+
+
+def publish_without_the_rule(zone: SharedZone, *texts: str) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(HostnameIndex, "check", lambda *_: ACCEPTED)
+        assert {zone.add(each) for each in texts} == {OK}
+
+
+def test_published_records_stay_with_warnings_that_name_the_other_namespace() -> None:
+    zone = SharedZone()
+    publish_without_the_rule(zone, "a shop A", "b shop AAAA")
+    assert zone.published() == {"a shop A", "b shop AAAA"}
+    assert "Namespace b also has records" in zone.result("a shop A").message
+    assert "belongs to namespace a" in zone.result("b shop AAAA").message
+    assert str(zone.claims["b shop AAAA"].key) in str(zone.reconcile().zone_result)
+    assert (zone.add("b shop HTTPS"), zone.add("a _acme-challenge.shop TXT")) == (CONFLICT, OK)
+    zone.delete("b shop AAAA")
+    assert (zone.result("a shop A"), zone.reconcile().zone_result) == (ACCEPTED, ACCEPTED)
+
+
+def test_record_without_a_record_set_does_not_gain_seniority() -> None:
+    zone = SharedZone()
+    publish_without_the_rule(zone, "a shop A", "b shop AAAA")
+    zone.declare("b shop HTTPS")
+    del zone.claims["b shop AAAA"]
+    assert zone.result("b shop HTTPS").reason == CONFLICT
+
+
+def source(namespace: str) -> dict[str, Any]:
+    return {"labels": {OWNER_NAMESPACE_LABEL: namespace}}
+
+
+@pytest.mark.parametrize("shared", ["endpoints", "team"])
+def test_endpoint_records_in_a_shared_namespace_belong_to_their_sources(shared: str) -> None:
+    zone = with_name_servers(SharedZone(), "ns1.example.com")
+    zone.overrides["endpoint_namespaces"] = frozenset({shared})
+    assert zone.add(f"{shared} shop A", **source("a")) == OK
+    assert zone.add(f"{shared} shop AAAA", **source("b")) == CONFLICT
+    assert zone.add(f"{shared} ns1 A", **source("b")) == CONFLICT
+    assert zone.add("a _acme-challenge.shop TXT") == OK
+    assert guess_endpoint_namespaces(zone.claims.values()) == {shared}
+    assert zone.add("b shop HTTPS", **source("a")) == CONFLICT, "the label is forged"
+
+
+def with_name_servers(zone: SharedZone, *names: str) -> SharedZone:
+    zone.overrides["zone_class"] = build.zone_class(parameters={"nameServers": [{"name": name} for name in names]})
+    return zone
+
+
+@pytest.mark.parametrize(
+    ("record", "reason"),
+    [
+        *((f"ns1.dns {kind}", CONFLICT) for kind in ("A", "AAAA", "CNAME", "TXT", "NS")),
+        ("_acme-challenge.ns1.dns TXT", CONFLICT),
+        ("_dns.ns1.dns SVCB", CONFLICT),
+        ("dns NS", CONFLICT),
+        ("dns DNAME", CONFLICT),
+        ("@ DNAME", CONFLICT),
+        ("@ A", CONFLICT),
+        ("@ MX", OK),
+        ("dns A", OK),
+        ("other NS", OK),
+        ("ns2 A", OK),
+    ],
+)
+def test_name_servers_belong_to_the_zones_namespace(record: str, reason: str) -> None:
+    servers = ("ns1.dns.example.com", "example.com", "ns2.example.net")
+    assert with_name_servers(SharedZone(), *servers).add(f"a {record}") == reason
+    assert with_name_servers(SharedZone(), *servers).add(f"team {record}") == OK
+
+
+def test_record_that_predates_a_name_server_stays_with_a_warning() -> None:
+    zone = SharedZone()
+    assert zone.add("a ns1 A") == OK
+    with_name_servers(zone, "ns1.example.com")
+    assert zone.published() == {"a ns1 A"}
+    assert "belongs to namespace team" in zone.result("a ns1 A").message
+    assert "a/r0" in str(zone.reconcile().zone_result)
+
+
+@pytest.mark.parametrize("declared", [None, "ns.example.com", ["ns.example.com"], [{"name": 1}]])
+def test_name_servers_of_other_providers_come_from_the_status(declared: object) -> None:
+    zone = replace(build.zone(), status=ZoneStatus(name_servers=("ns9.example.com", "ns.example.net")))
+    assert name_server_names(zone, build.zone_class(parameters={"nameServers": declared})) == ("ns9",)

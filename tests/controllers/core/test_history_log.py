@@ -1,0 +1,65 @@
+"""Each namespace's share of a ZoneHistory."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from controllers.api.zone_history import MAX_STORED_BYTES, RecordChange, Revision, ZoneHistorySpec
+
+
+def append(spec: ZoneHistorySpec, *, incomplete: bool = False, **texts: str) -> ZoneHistorySpec:
+    """Add a revision with one change for each namespace."""
+    changes = tuple(RecordChange(namespace=name, record_set="r", new={"txt": text}) for name, text in texts.items())
+    return spec.extend([Revision(number=spec.revision + 1, time="", changes=changes, incomplete=incomplete)], 0)
+
+
+def numbers(spec: ZoneHistorySpec, namespace: str) -> list[int]:
+    return [each.number for each in spec.decode() for change in each.changes if change.namespace == namespace]
+
+
+def noise(size_kb: int) -> str:
+    return random.randbytes(size_kb * 512).hex()
+
+
+def test_large_edits_drop_only_their_own_namespaces_changes() -> None:
+    # The owner's changes are longer, but take less space.
+    spec = append(append(ZoneHistorySpec(), owner="x" * 2**20), owner="small", tenant="small")
+    for _ in range(8):
+        spec = append(spec, tenant=noise(124))
+    assert len(spec.log) <= MAX_STORED_BYTES
+    assert numbers(spec, "owner") == [1, 2]
+    kept = numbers(spec, "tenant")
+    assert kept == list(range(kept[0], 11))
+    assert spec.dropped == {"tenant": kept[0] - 1}
+
+
+@pytest.mark.parametrize(("limit", "value", "text"), [("MAX_REVISIONS", 6, "x"), ("MAX_LOG_BYTES", 6000, "x" * 1000)])
+def test_frequent_edits_drop_only_their_own_namespaces_changes(
+    limit: str, value: int, text: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(f"controllers.api.zone_history.{limit}", value)
+    spec = append(append(ZoneHistorySpec(), owner="x"), owner="x", tenant="x")
+    for _ in range(20):
+        spec = append(spec, tenant=text)
+    assert numbers(spec, "owner") == [1, 2]
+    assert numbers(spec, "tenant")[-1] == 22
+    assert len(spec.decode()) <= 6
+
+
+def test_change_that_exceeds_the_log_is_dropped_alone() -> None:
+    spec = append(append(ZoneHistorySpec(), owner="x"), owner="y", tenant=noise(1200))
+    assert (numbers(spec, "owner"), numbers(spec, "tenant"), spec.dropped) == ([1, 2], [], {"tenant": 2})
+
+
+def test_gap_stays_marked_until_it_reaches_the_start_of_the_log(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 4)
+    spec = append(append(ZoneHistorySpec(), owner="x"), tenant="x", incomplete=True)
+    for _ in range(5):
+        spec = append(spec, tenant="x")
+    assert [(each.number, each.incomplete) for each in spec.decode()] == [(1, False), (2, True), (6, False), (7, False)]
+    for _ in range(9):
+        spec = append(spec, incomplete=True)
+    assert len(spec.decode()) <= 4
+    assert spec.dropped is None
