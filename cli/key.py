@@ -19,10 +19,11 @@ from cli.record.values import parse_name
 from cli.table import TableWriter
 from controllers.api.condition import find_condition
 from controllers.api.group import API_VERSION, SECRETS, SERVICES
-from controllers.api.update_key import CHALLENGE_LABEL, UPDATE_KEYS, parse_update_key, tsig_name
+from controllers.api.update_key import UPDATE_KEYS, parse_update_key, tsig_name
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import APEX, validate_host_name
 
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the UpdateKey.")]
@@ -94,6 +95,9 @@ def create_command(
         typer.echo(
             f"created UpdateKey {key} for names {','.join(spec['names'])} and types {','.join(spec['types'])}", err=True
         )
+        if not await find_up_address(client):
+            setting = f"updateGateway.namespaces.{key.namespace}"
+            typer.echo(f"note: the chart value {setting} must list {key.name}-tsig; see `dns-api key list`", err=True)
         typer.echo(_format_key(output, key, secret, host, port))
         return 0
 

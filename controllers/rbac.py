@@ -75,15 +75,19 @@ def server_permissions(namespace: str = "") -> frozenset[Permission]:
 
 
 def update_gateway_permissions() -> Iterator[Permission]:
-    """Yield the permissions of the update gateway. It reads Secrets by name and cannot list them."""
+    """Yield the permissions that the update gateway has wherever it is used. They change no record and read no Secret."""
     for ref in (PROVIDERS, ZONE_CLASSES, ZONES, ZONE_UNITS, RECORD_SETS, NAMESPACES, UPDATE_KEYS):
         yield from allow(ref, WATCH_VERBS)
-    for ref in (UPDATE_KEYS, SECRETS, HOSTED_ZONES):
+    for ref in (UPDATE_KEYS, HOSTED_ZONES):
         yield from allow(ref, ("get",))
-    yield from allow(RECORD_SETS, WRITE_VERBS)
     yield from allow(UPDATE_KEYS, ("patch",), "status")
     yield from allow(LEASES, ("create",), namespace=OWN_NAMESPACE)
     yield from allow(LEASES, ("get", "update"), namespace=OWN_NAMESPACE, name=UPDATE_LEASE_NAME)
+
+
+def update_gateway_opt_in_permissions(namespace: str) -> frozenset[Permission]:
+    """Return the update gateway's permissions in a namespace that opts in. The chart limits the Secrets by name."""
+    return allow(SECRETS, ("get",), namespace=namespace) | allow(RECORD_SETS, WRITE_VERBS, namespace=namespace)
 
 
 def core_permissions() -> Iterator[Permission]:

@@ -166,7 +166,7 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: An update that must not be applied again.
+                  description: An update that must not be evaluated again.
                   required:
                   - signedAt
                   - digest
@@ -177,6 +177,9 @@ spec:
                     digest:
                       type: string
                       description: Digest of the signature.
+                    unconfirmed:
+                      type: boolean
+                      description: Whether the update is not known to have succeeded.
             default:
               observedGeneration: 0
     additionalPrinterColumns:

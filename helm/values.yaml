@@ -217,8 +217,11 @@ manager:
 
 # The gateway for dynamic updates (RFC 2136). It uses the manager's image and log settings.
 updateGateway:
-  # The gateway can write RecordSets and get Secrets in all namespaces.
+  # The gateway can read DNS objects in all namespaces, but serves only the namespaces below.
   enabled: false
+  # Existing namespaces in which the gateway can write RecordSets, and the TSIG Secrets that it can read in each, such as
+  # {shop: [acme-tsig]}. "*" allows all Secrets of a namespace. An upgrade requires a value, which can be {}.
+  namespaces: null
   service:
     # Name servers forward updates to this Service. Expose it only for external clients without the hosted provider.
     type: ClusterIP

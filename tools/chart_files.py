@@ -58,6 +58,7 @@ def _rbac() -> dict[str, Any]:
         "conversions": {provider.name: _rules(rbac.conversion_permissions(provider)) for provider in REGISTRATIONS},
         "sources": {source.name: _rules(rbac.source_permissions(source)) for source in SOURCES},
         "updateGateway": _rules(rbac.update_gateway_permissions()),
+        "updateGatewayOptIn": _rules(rbac.update_gateway_opt_in_permissions(OWN_NAMESPACE))["namespaced"],
         "dnssec": _rules(rbac.dnssec_permissions(OWN_NAMESPACE))["namespaced"],
         "server": _rules(rbac.server_permissions())["cluster"],
     }

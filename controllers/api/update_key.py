@@ -16,7 +16,6 @@ from zonemodel.model import Model
 from zonemodel.records import MAX_LISTED_TYPES, RecordType
 
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
-CHALLENGE_LABEL: Final = "_acme-challenge"
 
 DYNAMIC_LABEL: Final = f"{GROUP}/dynamic-update"
 """Marks the RecordSets that the update gateway manages."""
@@ -84,11 +83,12 @@ class UpdateKeySpec(Model):
         return has_type and any(fnmatchcase(name, pattern) for pattern in self.names)
 
 
-class AppliedUpdate(Model):
-    """An update that must not be applied again."""
+class RecentUpdate(Model):
+    """An update that must not be evaluated again."""
 
     signed_at: Annotated[int, Field(description="Unix time of the signature.")]
     digest: Annotated[str, Field(description="Digest of the signature.")]
+    unconfirmed: Annotated[bool | None, Field(description="Whether the update is not known to have succeeded.")] = None
 
 
 class UpdateKeyStatus(Model):
@@ -99,7 +99,7 @@ class UpdateKeyStatus(Model):
     )
     conditions: Conditions = ()
     recent_updates: Annotated[
-        tuple[AppliedUpdate, ...],
+        tuple[RecentUpdate, ...],
         Field(description="Latest updates, used to detect replays after a restart.", json_schema_extra=ATOMIC),
     ] = ()
 

@@ -531,12 +531,6 @@ updateGateway:
     - list
     - watch
   - apiGroups:
-    - ''
-    resources:
-    - secrets
-    verbs:
-    - get
-  - apiGroups:
     - dns.appthrust.io
     resources:
     - providers
@@ -548,10 +542,7 @@ updateGateway:
     resources:
     - recordsets
     verbs:
-    - create
-    - delete
     - list
-    - patch
     - watch
   - apiGroups:
     - dns.appthrust.io
@@ -610,6 +601,21 @@ updateGateway:
     verbs:
     - get
     - update
+updateGatewayOptIn:
+- apiGroups:
+  - ''
+  resources:
+  - secrets
+  verbs:
+  - get
+- apiGroups:
+  - dns.appthrust.io
+  resources:
+  - recordsets
+  verbs:
+  - create
+  - delete
+  - patch
 dnssec:
 - apiGroups:
   - ''

@@ -136,6 +136,17 @@
 {{- fail "providers.hosted.server.serviceAccount.name: must differ from serviceAccount.name, because name servers must not have the manager's permissions" }}
 {{- end }}
 {{- if .Values.updateGateway.enabled }}
+{{- if and .Release.IsUpgrade .Values.rbac.create (not (kindIs "map" .Values.updateGateway.namespaces)) }}
+{{- fail (print "updateGateway.namespaces: must be set, because the gateway now serves only namespaces that opt in, and existing keys would stop working. List the keys with `kubectl get updatekeys -A -o custom-columns=NAMESPACE:.metadata.namespace,SECRET:.spec.secretRef.name`, and add --set 'updateGateway.namespaces.NAMESPACE={SECRET,...}' for each namespace. If there are none, add --set-json 'updateGateway.namespaces={}'") }}
+{{- end }}
+{{- range $namespace, $secrets := .Values.updateGateway.namespaces }}
+{{- if eq $namespace (($.Values.providers.hosted.dnssec).namespace | default "") }}
+{{- fail (printf "updateGateway.namespaces.%s: must not be set, because that namespace holds the DNSSEC private keys" $namespace) }}
+{{- end }}
+{{- if and (eq $namespace $.Release.Namespace) (has "*" $secrets) }}
+{{- fail (printf "updateGateway.namespaces.%s: must list Secrets by name, because the release namespace holds the webhook's private key" $namespace) }}
+{{- end }}
+{{- end }}
 {{- range $other := ternary (list "manager" "server") (list "manager") $hosted }}
 {{- if eq (include "dns-api.service-account" (list $ $other)) (include "dns-api.service-account" (list $ "update-gateway")) }}
 {{- fail (printf "updateGateway.serviceAccount.name: must differ from the %s's ServiceAccount, because they must not share permissions" $other) }}

@@ -131,6 +131,12 @@ class Installation:
         return copy
 
 
+def gateway_opt_in(namespace: str) -> list[Manifest]:
+    """Return the chart's Role and RoleBinding that let the update gateway serve all keys of a namespace."""
+    manifests = render("updateGateway.enabled=true", f"updateGateway.namespaces.{namespace}={{*}}")
+    return [each for each in manifests if each["metadata"].get("namespace") == namespace]
+
+
 def is_rbac(manifest: Mapping[str, Any]) -> bool:
     return str(manifest["apiVersion"]).startswith("rbac.authorization.k8s.io/")
 

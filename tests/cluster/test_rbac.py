@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from tests.cluster.audit import AuditRequest, read_requests, used_permissions
-from tests.cluster.installation import DNSSEC, WITH_UPDATE_GATEWAY
+from tests.cluster.installation import DNSSEC, WITH_UPDATE_GATEWAY, gateway_opt_in
 from tests.controllers.providers.shared.example_provider import PENS
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import render
@@ -39,7 +40,11 @@ def requests() -> list[AuditRequest]:
 def granted() -> dict[str, frozenset[Permission]]:
     sources = (f"endpoint.{name}Source.enabled=true" for name in ("ingress", "grpcRoute", "tlsRoute", "dnsEndpoint"))
     manifests = render(*WITH_UPDATE_GATEWAY, DNSSEC, *sources)
-    return {account: granted_permissions(manifests, account) for account in ACCOUNTS}
+    granted = {account: granted_permissions(manifests, account) for account in ACCOUNTS}
+    # Tests opt in namespaces with random names.
+    opted_in = granted_permissions(gateway_opt_in("any"), ACCOUNTS[2])
+    granted[ACCOUNTS[2]] |= {replace(each, namespace=None) for each in opted_in}
+    return granted
 
 
 def test_every_granted_permission_is_used(

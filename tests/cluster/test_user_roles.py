@@ -98,12 +98,15 @@ def test_tenant(users: Users) -> None:
     assert "ask its owner" in tenant.fails("zone", "history", "cli.test")
     assert "Shared" in tenant.ok("zone", "list")
     tenant.ok("key", "create", "shop", "--zone=web/cli")
+    poll_until(lambda: "GatewayNotAllowed" in tenant.ok("key", "list"), "the gateway to be denied the Secret")
     tenant.ok("key", "delete", "shop")
     for user in users.values():
         assert "192.0.2.2" in user.ok("record", "list")
     assert "192.0.2.2" in owner.ok("zone", "export", "--zone=cli")
     assert "managed by namespace shop" in owner.fails("zone", "delete", "cli.test", "--with-records", "--force")
     tenant.ok("record", "set", "shop.cli.test", "CNAME", "www")
+    assert "ask its owner" in tenant.fails("zone", "evict", "cli.test", "other")
+    assert "1 record set to delete" in owner.ok("zone", "evict", "cli.test", "shop", "--yes")
     tenant.ok("record", "delete", "shop.cli.test", "CNAME")
 
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, contextmanager
 from functools import partial
 from itertools import count
 from typing import Any
+from unittest import mock
 
 import dns.message
 import pytest
@@ -15,6 +17,7 @@ import pytest
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.controller import UpdateReconciler
+from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.listener import listen
 from controllers.apps.update.writer import Transaction
 from controllers.core.zoneunit.inputs import CoreInformers
@@ -69,6 +72,7 @@ class Scenario:
         self.domain = harness.new_domain()
         self.zone = zone(OWNER, provider, self.domain)
         key, secret, update_key = key_manifests(OWNER, self.domain, zoneRef=key_of(self.zone))
+        self.update_key = update_key
         harness.publish(self.zone)
         harness.apply(secret)
         self.run(harness._client.create(UPDATE_KEYS, update_key))
@@ -198,11 +202,65 @@ def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypat
         assert scenario.send("delete added") == scenario.run(replay()) == "NOERROR"
     with scenario.gateway():
         assert scenario.run(replay()) == "NOERROR"
-        monkeypatch.setattr("controllers.apps.update.keys.PERSISTED_UPDATES", 1)
+        monkeypatch.setattr("controllers.apps.update.replay.PERSISTED_UPDATES", 1)
         assert scenario.send("delete other") == "NOERROR"
     with scenario.gateway():
         assert scenario.run(replay()) == "BADTIME"
     assert scenario.served() == [0, 0, 0]
+
+
+def test_update_that_failed_is_not_applied_by_a_replay(harness: Harness) -> None:
+    scenario = Scenario(harness, "hosted")
+    replay = partial(scenario.updater.send_wire, scenario.updater.build("present changed", UPDATE[0]).to_wire())
+    with scenario.gateway():
+        assert scenario.run(replay()) == "NXDOMAIN"
+        assert scenario.send(*INITIAL) == "NOERROR"
+        assert scenario.run(replay()) == "NXDOMAIN"
+    with scenario.gateway():
+        assert scenario.run(replay()) == "BADTIME"
+    assert scenario.served() == [0, 1, 1]
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_replay_changes_nothing_after_the_key_is_recreated(harness: Harness, is_running: bool) -> None:
+    scenario = Scenario(harness, "hosted")
+    with mock.patch("time.time", return_value=time.time() + (0 if is_running else -5)):
+        wire = scenario.updater.build(UPDATE[0]).to_wire()
+
+    def recreate_key() -> None:
+        scenario.run(harness._client.delete(UPDATE_KEYS, **key_of(scenario.update_key)))
+        scenario.run(harness._client.create(UPDATE_KEYS, scenario.update_key))
+
+    if is_running:
+        with scenario.gateway():
+            assert scenario.run(scenario.updater.send_wire(wire)) == scenario.send("delete added") == "NOERROR"
+            recreate_key()
+            for _ in harness.poll(lambda: "the new key"):
+                if scenario.send("absent added") == "NOERROR":
+                    break
+            scenario.run(scenario.updater.send_wire(wire))
+    else:
+        recreate_key()  # No gateway has seen the status of the key for which the update was signed.
+    with scenario.gateway():
+        assert scenario.run(scenario.updater.send_wire(wire)) == ("NOERROR" if is_running else "BADTIME")
+    assert scenario.served() == [0, 0, 0]
+
+
+def test_update_is_not_evaluated_unless_its_signature_is_stored(harness: Harness) -> None:
+    scenario = Scenario(harness, "hosted")
+    with scenario.gateway(), mock.patch.object(KeyStore, "_write_status", side_effect=Unavailable("timeout")):
+        assert scenario.send(*INITIAL) == "SERVFAIL"
+    assert scenario.served() == [0, 0, 0]
+
+
+def test_key_explains_that_its_namespace_has_not_opted_in(harness: Harness) -> None:
+    scenario = Scenario(harness, "hosted")
+    with mock.patch.object(KeyStore, "_read_secret", side_effect=Forbidden("denied")), scenario.gateway():
+        assert scenario.run(scenario.updater.send_wire(scenario.updater.build(*INITIAL).to_wire())) == "SERVFAIL"
+        for _ in harness.poll(lambda: "the key's status"):
+            stored = scenario.run(harness._client.get(UPDATE_KEYS, **key_of(scenario.update_key)))
+            if f"updateGateway.namespaces.{OWNER}" in str(stored.get("status")):
+                break
 
 
 def test_update_that_spans_parts_is_published_at_once(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:

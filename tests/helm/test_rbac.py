@@ -29,7 +29,7 @@ CASES = {
     "hosted-in-one-namespace": (*only_providers("hosted"), "providers.hosted.server.watchNamespace=zones"),
     "without-webhook": ("webhook.service.enabled=false",),
     "gateways": (*ALL_DISABLED, "endpoint.gatewaySource.enabled=true"),
-    "update-gateway": (*ALL_DISABLED, "updateGateway.enabled=true"),
+    "update-gateway": (*ALL_DISABLED, "updateGateway.enabled=true", "updateGateway.namespaces.shop={acme-tsig}"),
     "everything": (*only_providers(*PROVIDERS), "endpoint.gatewaySource.enabled=true"),
 }
 SNAPSHOTS = "hosted.dns.appthrust.io"
@@ -123,8 +123,8 @@ def test_aggregated_roles_cannot_write_policy_or_controller_objects() -> None:
         verbs = {(name, verb) for rule in role["rules"] for name in rule["resources"] for verb in rule["verbs"]}
         writes[each] = {name for name, verb in verbs if verb not in ("get", "list", "watch")}
         assert "*" not in {word for pair in verbs for word in pair}
-    edited = {"recordsets", "recordwithdrawals", "endpointrecordsets"}
-    assert writes == {"view": set(), "edit": edited, "admin": {"zones"}}
+    edited = {"recordsets", "endpointrecordsets"}
+    assert writes == {"view": set(), "edit": edited, "admin": {"zones", "recordwithdrawals"}}
     assert "hostedzones" not in str(
         [each["rules"] for each in render("people.aggregateClusterRoles=true") if "rules" in each]
     )

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from tests.helm.chart import container, find_object, names
+import pytest
+
+from tests.helm.chart import container, find_object, names, render_error
 from tests.helm.rbac import granted_permissions
-from tools.chart import NAMESPACE, render
+from tools.chart import CHART, NAMESPACE, helm, render
 
 GATEWAY = "dns-api-update-gateway"
 BASE = ("providers.hosted.enabled=true", "networkPolicy.enabled=true")
@@ -16,7 +18,39 @@ def test_gateway_is_opt_in_and_leaves_other_permissions_unchanged() -> None:
     assert GATEWAY in names(enabled, "ServiceAccount")
     for account in ("dns-api-manager", "dns-api-server"):
         assert granted_permissions(enabled, account) == granted_permissions(disabled, account)
-    assert {each.verb for each in granted_permissions(enabled, GATEWAY) if each.resource == "secrets"} == {"get"}
+
+
+def sensitive_permissions(*settings: str) -> set[str]:
+    granted = granted_permissions(render(*BASE, "updateGateway.enabled=true", *settings), GATEWAY)
+    return {
+        str(each)
+        for each in granted
+        if each.resource == "secrets" or (each.resource, each.verb) == ("recordsets", "patch")
+    }
+
+
+def test_gateway_reads_secrets_and_writes_records_only_where_namespaces_opt_in() -> None:
+    assert sensitive_permissions("providers.hosted.dnssec.enabled=true") == set()
+    assert sensitive_permissions("updateGateway.namespaces.shop={one,two}", "updateGateway.namespaces.lab={*}") == {
+        "get secrets one in shop",
+        "get secrets two in shop",
+        "get secrets in lab",
+        "patch recordsets.dns.appthrust.io in shop",
+        "patch recordsets.dns.appthrust.io in lab",
+    }
+
+
+@pytest.mark.parametrize(
+    ("setting", "problem"), [("dns-api-keys={one}", "DNSSEC private keys"), (f"{NAMESPACE}={{*}}", "by name")]
+)
+def test_namespaces_with_private_keys_cannot_opt_in(setting: str, problem: str) -> None:
+    assert problem in render_error(*BASE, "updateGateway.enabled=true", f"updateGateway.namespaces.{setting}")
+
+
+def test_upgrade_stops_until_the_namespaces_are_chosen() -> None:
+    upgrade = ("template", "dns-api", str(CHART), "--is-upgrade", "--set=updateGateway.enabled=true")
+    assert "kubectl get updatekeys" in helm(*upgrade).stderr
+    assert helm(*upgrade, "--set-json=updateGateway.namespaces={}").returncode == 0
 
 
 def test_name_servers_can_reach_the_gateway() -> None:

@@ -9,20 +9,20 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 import structlog
 from dns.rcode import Rcode
-from dns.rdatatype import RdataType
 
-from controllers.api.condition import ConditionStatus, ConditionType, Reason, find_condition
 from controllers.api.group import RECORD_SETS
 from controllers.api.record_set import RecordSet, parse_record_set
-from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION, AppliedUpdate, UpdateKey
+from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION, UpdateKey
 from controllers.api.zone_unit import ZoneUnit
 from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.message import Record, RejectedError
 from controllers.apps.update.plan import Changes, RRsetKey, check_prerequisites, plan_updates
+from controllers.apps.update.publication import Progress, find_progress
 from controllers.apps.update.view import (
     SCOPE_INDEX,
     Scope,
@@ -49,7 +49,6 @@ WORKERS_PER_NAMESPACE: Final = 16
 """A worker waits for publication, so one tenant's stalled zones could otherwise occupy them all."""
 _BUSY_RETRY_S: Final = 0.2
 _DENIALS: Final = (BadRequest, Forbidden, Invalid, TooLarge)
-_PROVIDER_REJECTIONS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
 
 _log = structlog.get_logger(__name__)
 
@@ -59,7 +58,6 @@ class Update:
     """An authorized update. `result` receives None on success."""
 
     key: UpdateKey
-    signature: AppliedUpdate
     prerequisites: list[Record]
     records: list[Record]
     result: asyncio.Future[RejectedError | None] = field(default_factory=asyncio.Future)
@@ -125,20 +123,23 @@ class UpdateReconciler:
             changes: Changes = {}
             results = {update: self._stage(view, update, changes) for update in batch}
             applied = [update for update in batch if results[update] is None]
-            await self._publish(view, changes, {(each.name or "", each.rdtype) for u in applied for each in u.records})
+            await self._publish(view, changes, _touched_by(applied))
         except RejectedError as error:
-            if isinstance(error, PendingError) and time.monotonic() - batch[0].received_at < PENDING_WAIT_S:
-                await asyncio.sleep(_BUSY_RETRY_S)
-                await self._process(scope, batch)
-            elif len(batch) == 1 or error.rcode == Rcode.SERVFAIL:
-                _fail(batch, error)
-            else:
-                for half in (batch[: len(batch) // 2], batch[len(batch) // 2 :]):
-                    await self._process(scope, half)
+            await self._retry_or_fail(scope, batch, error)
             return
-        await self._keys.remember((update.key, update.signature) for update in applied if update.records)
         for update, result in results.items():
             update.result.set_result(result)
+
+    async def _retry_or_fail(self, scope: Scope, batch: list[Update], error: RejectedError) -> None:
+        if isinstance(error, PendingError) and time.monotonic() - batch[0].received_at < PENDING_WAIT_S:
+            await asyncio.sleep(_BUSY_RETRY_S)
+            await self._process(scope, batch)
+        elif len(batch) == 1 or error.rcode == Rcode.SERVFAIL:  # A server failure is no update's fault.
+            _fail(batch, error)
+        else:
+            middle = len(batch) // 2
+            await self._process(scope, batch[:middle])
+            await self._process(scope, batch[middle:])
 
     def _stage(self, view: ZoneView, update: Update, changes: Changes) -> RejectedError | None:
         key = self._keys.informer.get(update.key.key)
@@ -167,19 +168,26 @@ class UpdateReconciler:
             await self._recover(scope)
             raise RejectedError(error.message) from error
         try:
-            try:
-                await self._wait(scope, lambda: self._is_published(scope, touched, by_provider=view.is_hosted))
-            except TimeoutError:
-                raise RejectedError(f"Timed out. Check the conditions of Zone {scope.zone}.", Rcode.SERVFAIL) from None
-            if not view.is_hosted:
-                with suppress(TimeoutError):
-                    await self._wait(
-                        scope, lambda: self._is_published(scope, touched, by_provider=True), PROVIDER_WAIT_S
-                    )
+            await self._wait_until_published(view, touched)
         except RejectedError:
             undo = transaction.before
             await self._commit(scope, Transaction(self._context, scope, provider, self._claims(scope), undo), undo)
             raise
+
+    async def _wait_until_published(self, view: ZoneView, touched: Collection[RRsetKey]) -> None:
+        """Wait until a hosted zone serves the RRsets, or another zone's ZoneUnit has them. Raises RejectedError."""
+        scope = view.scope
+
+        def has_reached(goal: Progress) -> bool:
+            return find_progress(ZoneView(self._context, scope), touched) >= goal
+
+        try:
+            await self._wait(scope, partial(has_reached, Progress.CONFIRMED if view.is_hosted else Progress.COMPOSED))
+        except TimeoutError:
+            raise RejectedError(f"Timed out. Check the conditions of Zone {scope.zone}.", Rcode.SERVFAIL) from None
+        if not view.is_hosted:
+            with suppress(TimeoutError):
+                await self._wait(scope, partial(has_reached, Progress.CONFIRMED), PROVIDER_WAIT_S)
 
     async def _commit(self, scope: Scope, transaction: Transaction, undo: Changes) -> None:
         self._stale.add(scope)
@@ -242,32 +250,6 @@ class UpdateReconciler:
                 return 0.01
         return wait_s
 
-    def _is_published(self, scope: Scope, touched: Collection[RRsetKey], *, by_provider: bool) -> bool:
-        """Return whether RRsets are in the ZoneUnit and, optionally, known to the provider. Raises RejectedError."""
-        view, published = ZoneView(self._context, scope), True
-        items = {item.key: item for unit in view.units for item in unit.spec.record_sets}
-        results = {result.key: result for unit in view.units for result in unit.status.record_sets}
-        for claim in view.claims:
-            name, generation = claim.spec.name, claim.meta.generation
-            if (name, claim.spec.type.code) not in touched and (name, RdataType.ANY) not in touched:
-                continue
-            item, result = items.get(claim.key), results.get(claim.key)
-            if claim.deleting:
-                published &= item is None or (item.deletion_requested and not view.is_hosted)
-                continue
-            composed = item is not None and not item.deletion_requested and item.observed_generation == generation
-            reported = result.conditions if composed and result and result.observed_generation == generation else ()
-            for each in reported or (
-                each for each in claim.status.conditions if each.observed_generation == generation
-            ):
-                is_final = each.type == ConditionType.ACCEPTED or each.reason in _PROVIDER_REJECTIONS
-                if is_final and each.status is ConditionStatus.FALSE:
-                    raise RejectedError(f"{name} {claim.spec.type}: {each.reason}: {each.message}")
-            programmed = find_condition(reported, ConditionType.PROGRAMMED)
-            confirmed = programmed is not None and (programmed.status is ConditionStatus.TRUE or not view.is_hosted)
-            published &= confirmed if by_provider else composed
-        return published
-
     async def _wait(self, scope: Scope, predicate: Callable[[], bool], timeout_s: float | None = None) -> None:
         changed = self._waiters[scope] = asyncio.Event()
         try:
@@ -305,6 +287,10 @@ def _scopes_for_key(change: Change[UpdateKey]) -> Iterator[Scope]:
         change.old is None or change.new.status.observed_generation != change.new.meta.generation
     ):
         yield Scope.of(change.new)
+
+
+def _touched_by(updates: list[Update]) -> set[RRsetKey]:
+    return {(record.name or "", record.rdtype) for update in updates for record in update.records}
 
 
 def _fail(batch: list[Update], error: RejectedError) -> None:

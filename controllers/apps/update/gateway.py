@@ -11,16 +11,18 @@ from itertools import chain
 from typing import Final
 
 import dns.opcode
+import dns.rrset
 import structlog
 from dns.rcode import Rcode
 from dns.rdataclass import IN
 from dns.rdatatype import RdataType
 
-from controllers.api.update_key import AppliedUpdate, UpdateKey, tsig_name
+from controllers.api.update_key import UpdateKey, tsig_name
 from controllers.apps.update.controller import TIMEOUT_S, Update, UpdateReconciler
 from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.message import PARSE_ERRORS, Record, RejectedError, Request, relative_name
 from controllers.apps.update.plan import type_name, validate_updates
+from controllers.apps.update.replay import POSSIBLE_REPLAY, Failure, Result, Signature
 from controllers.apps.update.view import SCOPE_INDEX, ZONE_INDEX, Scope, UpdateContext, ZoneView, digest, dynamic_scopes
 from kube.errors import KubeError
 from kube.ratelimit import TokenBucket
@@ -28,6 +30,7 @@ from zonemodel.name import APEX, ancestors
 
 _DOMAIN_INDEX: Final = "update/domain"
 _MAX_LOGGED_RECORDS: Final = 20
+_THROTTLED_SAVE_DELAY_S: Final = 1.0
 
 
 class UpdateGateway:
@@ -120,31 +123,42 @@ class UpdateGateway:
 
     async def _update_once(self, request: Request, key: UpdateKey, client: str) -> bytes:
         """Apply an update. A retransmission or replay gets the result of the original."""
-        state = self._keys.state(key)
-        signature = AppliedUpdate(signed_at=request.tsig.time_signed, digest=digest(request.tsig.mac))
-        if (result := state.results.get(signature)) is None:
-            if signature.signed_at <= state.forgotten_until:
-                raise RejectedError("The update predates a restart. Sign it again.", Rcode.NOTAUTH, Rcode.BADTIME)
-            self._keys.limit_rate(request, key)
-            self._require_ready()
-            result = state.results[signature] = self._tasks.create_task(self._update(request, key, signature, client))
+        signature = Signature(request.tsig.time_signed, digest(request.tsig.mac))
+        result = self._keys.replay_log(key).find(signature) or self._start_update(request, key, signature, client)
         await asyncio.wait([result], timeout=4 * TIMEOUT_S)  # The update continues if the client disconnects.
         if not result.done() or result.cancelled():
             raise RejectedError("The update was interrupted.", Rcode.SERVFAIL)
-        return request.reject(RejectedError(*failure)) if (failure := result.result()) else request.reply()
+        failure = result.result()
+        if failure is POSSIBLE_REPLAY:
+            raise failure.to_error()  # Nothing has logged this one yet.
+        return request.reply() if failure is None else request.reject(failure.to_error())
 
-    async def _update(
-        self, request: Request, key: UpdateKey, signature: AppliedUpdate, client: str
-    ) -> tuple[str, Rcode, int] | None:
-        """Apply and log an update. Return a failure as plain values, because an exception would retain the message."""
+    def _start_update(self, request: Request, key: UpdateKey, signature: Signature, client: str) -> Result:
+        self._require_ready()
+        replay_log = self._keys.replay_log(key)
+        try:
+            self._keys.limit_rate(request, key)
+        except RejectedError as error:
+            replay_log.add_throttled(signature, Failure.of(error))
+            # The reconcile saves the log. A write for every throttled update would defeat the rate limit.
+            self._reconciler.controller.queue.add_after(Scope.of(key), _THROTTLED_SAVE_DELAY_S)
+            raise
+        result = self._tasks.create_task(self._update(request, key, client))
+        replay_log.add(signature, result)
+        return result
+
+    async def _update(self, request: Request, key: UpdateKey, client: str) -> Failure | None:
+        """Apply and log an update."""
         log = self._log.bind(key=tsig_name(key.key), zone=request.name.to_text(True), client=client)
         try:
+            # The signature is stored first, so that no crash or failure lets the update be evaluated twice.
+            await self._keys.save_replay_log(key)
             key = await self._keys.confirm(request, key)
             if request.rdtype != RdataType.SOA:
                 raise RejectedError("The zone section must have type SOA.", Rcode.FORMERR)
             view = ZoneView(self._context, Scope.of(key))
             _require_zone(request, view)
-            update = Update(key, signature, *request.read_sections())
+            update = Update(key, *request.read_sections())
             log = log.bind(records=_describe(update.records))
             validate_updates(update.records)
             for record in update.records:
@@ -158,13 +172,16 @@ class UpdateGateway:
         except Exception as error:  # One update must not stop the gateway.
             failure, unexpected = _as_rejection(error), not isinstance(error, RejectedError | KubeError)
             log.warning("update rejected", rcode=failure.rcode.name, error=str(error), exc_info=unexpected)
-            return str(failure), failure.rcode, failure.tsig_error
+            return Failure.of(failure)
         log.info("update applied", **({"ignored": _describe(update.ignored)} if update.ignored else {}))
         return None
 
 
 def _answer(request: Request, view: ZoneView, key: UpdateKey | None) -> Iterable[bytes]:
-    """Answer a query with the records at exactly that name. IXFR gets the entire zone (RFC 1995 section 4)."""
+    """Answer a query with the records at exactly that name. IXFR gets the entire zone (RFC 1995 section 4).
+
+    Without a key, the query must be for the SOA.
+    """
     soa = view.to_rrset(APEX, RdataType.SOA, view.header[APEX, RdataType.SOA])
     if key is not None and request.rdtype in (RdataType.AXFR, RdataType.IXFR):
         _require_zone(request, view)
@@ -177,12 +194,16 @@ def _answer(request: Request, view: ZoneView, key: UpdateKey | None) -> Iterable
     if key is None or request.rdtype == RdataType.SOA:
         answer = [soa] if name == APEX else []
     else:
-        if (name, request.rdtype) != (APEX, RdataType.NS):
-            view.authorize(key, name, request.rdtype)
-        answer = [each for each in view.visible(key, [name]) if request.rdtype in (each.rdtype, RdataType.ANY)]
+        answer = _look_up(view, key, name, request.rdtype)
     if request.rdtype == RdataType.NS and name != APEX:  # Terraform reads the whole authority section as NS records.
         return [request.reply(authority=answer, referral=bool(answer))]
     return [request.reply(answer, [] if answer else [soa])]
+
+
+def _look_up(view: ZoneView, key: UpdateKey, name: str, code: int) -> list[dns.rrset.RRset]:
+    if (name, code) != (APEX, RdataType.NS):  # Every key can read the apex NS set.
+        view.authorize(key, name, code)
+    return [each for each in view.visible(key, [name]) if code in (each.rdtype, RdataType.ANY)]
 
 
 def _require_zone(request: Request, view: ZoneView) -> None:

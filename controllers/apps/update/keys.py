@@ -1,4 +1,4 @@
-"""Authentication, rate limits, replay detection and status of UpdateKeys."""
+"""Authentication, rate limits, replay logs and status of UpdateKeys."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import asyncio
 import math
 import time
 from base64 import b64decode
-from collections import OrderedDict
-from collections.abc import Iterable
+from collections import OrderedDict, defaultdict
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any, Final
 
 import structlog
@@ -17,10 +17,11 @@ from dns.rcode import Rcode
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, merge_conditions, with_health
 from controllers.api.group import SECRETS
-from controllers.api.update_key import UPDATE_KEYS, AppliedUpdate, UpdateKey, parse_update_key, tsig_name
-from controllers.apps.update.message import MAX_FUDGE_S, RejectedError, Request
+from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
+from controllers.apps.update.message import RejectedError, Request
+from controllers.apps.update.replay import REPLAY_WINDOW_S, ReplayLog
 from controllers.apps.update.view import SCOPE_INDEX, ZONE_INDEX, Scope, UpdateContext, ZoneView
-from kube.errors import KubeError, NotFound
+from kube.errors import Forbidden, KubeError, NotFound
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
 from kube.ratelimit import TokenBucket
@@ -30,7 +31,6 @@ from zonemodel.name import to_wire
 MIN_SECRET_BYTES: Final = 16
 SECRET_CACHE_S: Final = 1.0
 """Forged requests cause at most one Secret read per key in this time."""
-PERSISTED_UPDATES: Final = 16
 RECHECK_S: Final = {True: 60.0, False: 5.0}
 """The interval between status checks of an accepted and a rejected key. Secrets are not watched."""
 
@@ -39,23 +39,23 @@ _log = structlog.get_logger(__name__)
 
 @dataclass(slots=True)
 class KeyState:
-    """The state of one UpdateKey. An earlier process may have applied any update signed up to `forgotten_until`."""
+    """The cached secret, rate limits and timers of one UpdateKey."""
 
-    recent: list[AppliedUpdate]
-    forgotten_until: int
-    results: OrderedDict[AppliedUpdate, asyncio.Future[tuple[str, Rcode, int] | None]] = field(
-        default_factory=OrderedDict
-    )
     buckets: dict[int, TokenBucket] = field(default_factory=dict)
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     secret: bytes | None = None
     secret_due_at: float = 0.0
     status_due_at: float = 0.0
 
-    def prune(self) -> None:
-        """Forget the results of updates whose signatures have expired."""
-        while self.results and next(iter(self.results)).signed_at < time.time() - MAX_FUDGE_S - 1:
-            self.results.popitem(last=False)
+
+@dataclass(slots=True)
+class _StoredLog:
+    """A ReplayLog, the UpdateKey whose status was last loaded into it, and the version of the log in that status."""
+
+    log: ReplayLog = field(default_factory=ReplayLog)
+    uid: str = ""
+    saved_version: int = 0
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
 class KeyStore:
@@ -65,6 +65,9 @@ class KeyStore:
         self._context = context
         self._client = context.client
         self._states: dict[str, KeyState] = {}
+        self._logs: defaultdict[ObjectKey, _StoredLog] = defaultdict(_StoredLog)
+        self._deleted_at: OrderedDict[ObjectKey, float] = OrderedDict()
+        self._started_at = time.time()
         self.informer = Informer(context.client, UPDATE_KEYS, parse_update_key)
         self.informer.add_index(SCOPE_INDEX, lambda key: (Scope.of(key),))
         self.informer.add_index(ZONE_INDEX, lambda key: (Scope.of(key).zone,))
@@ -72,14 +75,32 @@ class KeyStore:
 
     def state(self, key: UpdateKey) -> KeyState:
         if key.meta.uid not in self._states:
-            recent = list(key.status.recent_updates)
-            state = KeyState(recent, recent[0].signed_at if len(recent) >= PERSISTED_UPDATES else 0)
-            self._states[key.meta.uid] = state
-            for signature in recent:
-                state.results.setdefault(signature, asyncio.Future())
-            for result in state.results.values():
-                result.set_result(None)
+            self._states[key.meta.uid] = KeyState()
         return self._states[key.meta.uid]
+
+    def replay_log(self, key: UpdateKey) -> ReplayLog:
+        """Return the recent updates of a key, and of deleted keys that had its name."""
+        stored = self._logs[key.key]
+        if stored.uid != key.meta.uid:
+            stored.uid = key.meta.uid
+            stored.log.carry_over()
+            stored.log.load(key.status.recent_updates)
+            # A key that was deleted before this process started took its status along. Its updates were signed
+            # before this key was created.
+            created_at = datetime.fromisoformat(key.meta.creation_timestamp).timestamp()
+            if created_at < self._started_at + REPLAY_WINDOW_S:
+                stored.log.forget_until(int(created_at) - 1)
+        return stored.log
+
+    async def save_replay_log(self, key: UpdateKey) -> None:
+        """Store a key's latest signatures in its status. Concurrent callers share one write. Raises KubeError."""
+        log, stored = self.replay_log(key), self._logs[key.key]
+        required_version = log.version
+        async with stored.lock:
+            if stored.saved_version < required_version:
+                version = log.version
+                await self._write_status(key, {"recentUpdates": [each.dump() for each in log.dump()]})
+                stored.saved_version = version
 
     def find(self, key_name: str) -> UpdateKey | None:
         name, _, namespace = key_name.lower().rpartition(".")
@@ -94,10 +115,14 @@ class KeyStore:
             if time.monotonic() >= state.secret_due_at:
                 try:
                     state.secret = await self._read_secret(key)
+                except Forbidden:
+                    state.secret = None
                 finally:
                     state.secret_due_at = time.monotonic() + SECRET_CACHE_S
         if state.secret is None:
-            raise RejectedError("The key's Secret cannot be read.", Rcode.SERVFAIL)
+            raise RejectedError(
+                f"The key's Secret cannot be read. See the status of UpdateKey {key.key}.", Rcode.SERVFAIL
+            )
         request.verify(state.secret, key.spec.algorithm)
         return key
 
@@ -122,39 +147,38 @@ class KeyStore:
         request.verify(secret, key.spec.algorithm)
         return key
 
-    async def remember(self, updates: Iterable[tuple[UpdateKey, AppliedUpdate]]) -> None:
-        """Persist the latest signatures of each key."""
-        keys = {}
-        for key, signature in updates:
-            keys[key.key], state = key, self.state(key)
-            state.recent = sorted([*state.recent, signature], key=lambda each: each.signed_at)[-PERSISTED_UPDATES:]
-        for key in keys.values():
-            await self._write_status(key, {"recentUpdates": [each.dump() for each in self.state(key).recent]})
-
     async def report(self, scope: Scope) -> float:
-        """Update the conditions of a scope's keys, and return the seconds until the next check."""
+        """Update the status of a scope's keys, and return the seconds until the next check."""
         wait_s = math.inf
         for key in self.informer.by_index(SCOPE_INDEX, scope):
-            state, generation, before = self.state(key), key.meta.generation, key.status.conditions
-            state.prune()
-            if time.monotonic() >= state.status_due_at:
-                reason, message = await self._evaluate(key)
-                accepted = reason == ConditionType.ACCEPTED
-                condition = Condition(
-                    type=ConditionType.ACCEPTED,
-                    status=ConditionStatus(str(accepted)),
-                    observed_generation=generation,
-                    reason=reason,
-                    message=message,
-                )
-                after = with_health(merge_conditions(before, [condition], format_time(utc_now())), generation, before)
-                state.status_due_at = time.monotonic() + RECHECK_S[accepted]
-                if after != before:
-                    await self._write_status(
-                        key, {"observedGeneration": generation, "conditions": [each.dump() for each in after]}
-                    )
+            state = self.state(key)
+            self.replay_log(key).prune()
+            try:
+                if time.monotonic() >= state.status_due_at:
+                    await self._report_acceptance(key)
+                await self.save_replay_log(key)
+            except KubeError as error:
+                _log.warning("cannot update UpdateKey status", key=str(key.key), error=error.message)
+                state.status_due_at = time.monotonic() + RECHECK_S[False]
             wait_s = min(wait_s, max(state.status_due_at - time.monotonic(), 0.01))
         return wait_s
+
+    async def _report_acceptance(self, key: UpdateKey) -> None:
+        generation, before = key.meta.generation, key.status.conditions
+        reason, message = await self._evaluate(key)
+        accepted = reason == ConditionType.ACCEPTED
+        condition = Condition(
+            type=ConditionType.ACCEPTED,
+            status=ConditionStatus(str(accepted)),
+            observed_generation=generation,
+            reason=reason,
+            message=message,
+        )
+        after = with_health(merge_conditions(before, [condition], format_time(utc_now())), generation, before)
+        self.state(key).status_due_at = time.monotonic() + RECHECK_S[accepted]
+        if after != before:
+            conditions = [each.dump() for each in after]
+            await self._write_status(key, {"observedGeneration": generation, "conditions": conditions})
 
     async def _evaluate(self, key: UpdateKey) -> tuple[str, str]:
         try:
@@ -164,10 +188,15 @@ class KeyStore:
             return "InvalidName", f"The TSIG name {error}. Use a shorter name."
         except RejectedError as error:
             return "ZoneNotResolved", str(error)
-        state = self.state(key)
-        state.secret = await self._read_secret(key)
+        state, ref = self.state(key), key.spec.secret_ref
+        try:
+            state.secret = await self._read_secret(key)
+        except Forbidden:
+            return "GatewayNotAllowed", (
+                f"The update gateway may not read Secret {ref.name}, so updates fail. Ask an administrator to add "
+                f"{ref.name} to the chart value updateGateway.namespaces.{key.meta.namespace}."
+            )
         if not state.secret:
-            ref = key.spec.secret_ref
             expected = f"the base64 text of at least {MIN_SECRET_BYTES} bytes"
             return "InvalidSecret", f'Secret {ref.name} must exist, and its entry "{ref.key}" must be {expected}.'
         return "Accepted", f"Clients must use the key name {tsig_name(key.key)}."
@@ -183,19 +212,30 @@ class KeyStore:
 
     async def _write_status(self, key: UpdateKey, status: dict[str, Any]) -> None:
         namespace, name = key.key
-        try:
-            with suppress(NotFound):
-                await self._client.patch_merge(
-                    UPDATE_KEYS, {"status": status}, namespace=namespace, name=name, subresource="status"
-                )
-        except KubeError as error:
-            _log.warning("cannot write UpdateKey status", key=str(key.key), error=error.message)
+        with suppress(NotFound):
+            await self._client.patch_merge(
+                UPDATE_KEYS, {"status": status}, namespace=namespace, name=name, subresource="status"
+            )
 
     def _on_change(self, change: Change[UpdateKey]) -> None:
         old, new = change.old, change.new
-        if old is not None and (state := self._states.get(old.meta.uid)):
-            if new is None or new.meta.uid != old.meta.uid:
-                del self._states[old.meta.uid]
-            elif new.spec != old.spec:
-                state.buckets.clear()
-                state.secret_due_at = state.status_due_at = 0.0
+        if old is None:
+            return
+        if new is None or new.meta.uid != old.meta.uid:
+            self._retire(old)
+        elif new.spec != old.spec:
+            state = self.state(new)
+            state.buckets.clear()
+            state.secret_due_at = state.status_due_at = 0.0
+
+    def _retire(self, key: UpdateKey) -> None:
+        """Forget a deleted key, but keep its replay log for as long as its updates can be replayed."""
+        self._states.pop(key.meta.uid, None)
+        self.replay_log(key)  # This is the last chance to load its status.
+        now = time.monotonic()
+        self._deleted_at[key.key] = now
+        self._deleted_at.move_to_end(key.key)
+        while next(iter(self._deleted_at.values())) < now - REPLAY_WINDOW_S:
+            name, _ = self._deleted_at.popitem(last=False)
+            if self.informer.get(name) is None:
+                del self._logs[name]

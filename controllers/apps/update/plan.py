@@ -12,8 +12,9 @@ from dns.rcode import Rcode
 from dns.rdataclass import ANY, IN, NONE
 from dns.rdatatype import RdataType
 
-from controllers.api.update_key import CHALLENGE_LABEL, UpdateKey
+from controllers.api.update_key import UpdateKey
 from controllers.apps.update.message import Record, RejectedError
+from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import APEX
 from zonemodel.records import MAX_TTL_S, RecordType
 from zonemodel.records.rdata import canonical_rdata
@@ -51,6 +52,8 @@ Changes = dict[RRsetKey, Content]
 """The new content of RRsets, by relative name and type code. Empty content deletes the RRset."""
 NodeReader = Callable[[str], Mapping[int, Content]]
 """A function that returns the RRsets that exist at a relative name."""
+_Node = dict[int, Content]
+"""The RRsets at one name, by type code."""
 
 
 def type_name(code: int) -> str:
@@ -70,64 +73,129 @@ def validate_updates(updates: Iterable[Record]) -> None:
 
 
 def check_prerequisites(prerequisites: Iterable[Record], read: NodeReader) -> None:
-    """Raise RejectedError for the first prerequisite that is malformed or not met."""
+    """Raise RejectedError for the first prerequisite that is malformed or not met (RFC 2136 section 3.2).
+
+    The class of a record selects its meaning: ANY requires that something exists, NONE that it does not, and the
+    records of class IN together list the exact content of their RRset.
+    """
     expected: dict[RRsetKey, set[bytes]] = defaultdict(set)
     for record in prerequisites:
-        name, any_type = _require_in_zone(record), record.rdtype == RdataType.ANY
-        if record.ttl or (record.rdclass != IN and (record.rdclass not in (ANY, NONE) or record.rdata)):
+        name = _require_in_zone(record)
+        if not _is_valid_prerequisite(record):
             raise RejectedError(f"The prerequisite for {name} has an invalid class, TTL or data.", Rcode.FORMERR)
-        exists = bool(read(name)) if any_type else record.rdtype in read(name)
-        subject = name if any_type else f"{name} {type_name(record.rdtype)}"
         if record.rdclass == IN:
             expected[name, record.rdtype].add(_canonical(record))
-        elif record.rdclass == ANY and not exists:
-            raise RejectedError(f"{subject} does not exist.", Rcode.NXDOMAIN if any_type else Rcode.NXRRSET)
-        elif record.rdclass == NONE and exists:
-            raise RejectedError(f"{subject} exists.", Rcode.YXDOMAIN if any_type else Rcode.YXRRSET)
+        else:
+            _check_existence(record, name, read(name))
     for (name, code), rdatas in expected.items():
         if read(name).get(code, EMPTY).values.keys() != rdatas:
             raise RejectedError(f"{name} {type_name(code)} does not have the expected records.", Rcode.NXRRSET)
 
 
+def _is_valid_prerequisite(record: Record) -> bool:
+    if record.ttl:
+        return False
+    if record.rdclass in (ANY, NONE):
+        return not record.rdata
+    return record.rdclass == IN
+
+
+def _check_existence(record: Record, name: str, node: Mapping[int, Content]) -> None:
+    """Check a prerequisite of class ANY or NONE. With the type ANY, it is about the name instead of one RRset."""
+    if record.rdtype == RdataType.ANY:
+        subject, exists = name, bool(node)
+        if_missing, if_present = Rcode.NXDOMAIN, Rcode.YXDOMAIN
+    else:
+        subject, exists = f"{name} {type_name(record.rdtype)}", record.rdtype in node
+        if_missing, if_present = Rcode.NXRRSET, Rcode.YXRRSET
+    if record.rdclass == ANY and not exists:
+        raise RejectedError(f"{subject} does not exist.", if_missing)
+    if record.rdclass == NONE and exists:
+        raise RejectedError(f"{subject} exists.", if_present)
+
+
 def plan_updates(
     updates: Iterable[Record], read: NodeReader, key: UpdateKey, now_s: int, on_ignored: Callable[[Record], None]
 ) -> Changes:
-    """Return the net changes of a validated update section. Raises RejectedError.
+    """Return the net changes of a validated update section (RFC 2136 section 3.4.2).
 
-    `on_ignored` receives the records that RFC 2136 section 3.4.2 requires a server to skip.
+    The records are applied in order to copies of their nodes, which are then compared with the originals. An update
+    may therefore delete and re-add records that it is not allowed to change, as clients that synchronize a zone do.
+    `on_ignored` receives the records that the RFC requires a server to skip.
+
+    Raises:
+        RejectedError: A record is malformed, or the net result changes an RRset that the gateway does not manage.
     """
-    nodes: dict[str, dict[int, Content]] = {}
+    nodes: dict[str, _Node] = {}
     for record in updates:
-        name, code = _require_in_zone(record), record.rdtype
-        node = nodes.setdefault(name, dict(read(name)))
-        current = node.get(code, EMPTY)
-        others = {each for each, content in node.items() if each != code and (content.values or content.read_only)}
-        if code == RdataType.ANY:
-            node.update({each: EMPTY for each in node if (name, each) not in _PROTECTED})
-        elif record.rdclass == ANY and (name, code) not in _PROTECTED:
-            node[code] = EMPTY
-        elif record.rdclass == NONE and code != RdataType.SOA:
-            node[code] = current.without([_canonical(record)])
-        elif record.rdclass == IN and not (others and RdataType.CNAME in (code, *others)):
-            is_challenge = code == RdataType.TXT and name.partition(".")[0] == CHALLENGE_LABEL
-            lifetime_s = key.spec.challenge_lifetime_seconds if is_challenge else 0
-            value = Value(record.rdata, key.meta.name, lifetime_s and now_s + lifetime_s)
-            ttl = record.ttl if 0 < record.ttl <= MAX_TTL_S else 1
-            node[code] = Content(ttl, {**({} if code in _SINGLETONS else current.values), _canonical(record): value})
-        else:
+        name = _require_in_zone(record)
+        if name not in nodes:
+            nodes[name] = dict(read(name))
+        if _is_ignored(record, nodes[name]):
             on_ignored(record)
+        elif record.rdclass == IN:
+            _add(record, nodes[name], Value(record.rdata, key.meta.name, _expiry(record, key, now_s)))
+        else:
+            _delete(record, nodes[name])
+
     changes: Changes = {}
     for name, node in nodes.items():
         for code, new in node.items():
             old = read(name).get(code, EMPTY)
-            if new is old or (not old.read_only and new == old):
-                continue
-            if old.read_only and old.values and (old.ttl, old.values.keys()) == (new.ttl, new.values.keys()):
+            if _is_unchanged(old, new):
                 continue
             if old.read_only or RecordType.from_code(code) is None:
                 raise RejectedError(f"{name} {type_name(code)} is not managed by dynamic updates from this namespace.")
             changes[name, code] = replace(new, writer=key.meta.name)
     return changes
+
+
+def _is_ignored(record: Record, node: _Node) -> bool:
+    """Return whether an update would delete the SOA or the apex NS set, or put a CNAME beside other data."""
+    if record.rdclass == ANY:
+        return (record.name, record.rdtype) in _PROTECTED
+    if record.rdclass == NONE:
+        return record.rdtype == RdataType.SOA
+    # An alias is read-only and has no values, but it occupies its type.
+    others = {code for code, content in node.items() if content.values or content.read_only} - {record.rdtype}
+    if record.rdtype == RdataType.CNAME:
+        return bool(others)
+    return RdataType.CNAME in others
+
+
+def _add(record: Record, node: _Node, value: Value) -> None:
+    """Add one record. Its TTL applies to the whole RRset, and it replaces an existing CNAME or DNAME."""
+    kept = {} if record.rdtype in _SINGLETONS else node.get(record.rdtype, EMPTY).values
+    # A TTL with the high bit set means 0 (RFC 2181 section 8), and a RecordSet's TTL is at least 1.
+    ttl = record.ttl if 0 < record.ttl <= MAX_TTL_S else 1
+    node[record.rdtype] = Content(ttl, {**kept, _canonical(record): value})
+
+
+def _delete(record: Record, node: _Node) -> None:
+    """Delete one record (class NONE), one RRset (class ANY) or all RRsets at a name (class and type ANY)."""
+    if record.rdclass == NONE:
+        node[record.rdtype] = node.get(record.rdtype, EMPTY).without([_canonical(record)])
+    elif record.rdtype != RdataType.ANY:
+        node[record.rdtype] = EMPTY
+    else:
+        node.update({code: EMPTY for code in node if (record.name, code) not in _PROTECTED})
+
+
+def _expiry(record: Record, key: UpdateKey, now_s: int) -> int:
+    """Return the Unix time at which a new record expires, or 0 for never. Only ACME challenges expire."""
+    first_label = (record.name or "").partition(".")[0]
+    if record.rdtype != RdataType.TXT or first_label != CHALLENGE_LABEL:
+        return 0
+    lifetime_s = key.spec.challenge_lifetime_seconds
+    return now_s + lifetime_s if lifetime_s else 0
+
+
+def _is_unchanged(old: Content, new: Content) -> bool:
+    if not old.read_only:
+        return new == old  # This includes the key and expiry time, so adding a challenge again extends its life.
+    if not old.values:
+        return new is old  # An alias looks empty, but deleting it is a change.
+    return (old.ttl, old.values.keys()) == (new.ttl, new.values.keys())
 
 
 def _require_in_zone(record: Record) -> str:

@@ -210,13 +210,22 @@ class ZoneView:
 
     def visible(self, key: UpdateKey, names: Iterable[str] | None = None) -> Iterator[dns.rrset.RRset]:
         """Yield the apex NS set and the RRsets that the key covers. In another namespace's Zone, it sees only its own."""
-        for name in sorted({*self._sources, *(name for name, _ in self.header)}) if names is None else names:
-            for code, content in self.node(name).items() if name == APEX or key.spec.allows(name) else ():
-                source = self._sources.get(name, {}).get(code)
-                is_own = self._owns_zone or (source is not None and source.key.namespace == self.scope.namespace)
-                is_covered = is_own and code != RdataType.SOA and key.spec.allows(name, type_name(code))
-                if content.values and (is_covered or (name, code) == (APEX, RdataType.NS)):
+        if names is None:
+            names = sorted({*self._sources, *(name for name, _ in self.header)})
+        for name in names:
+            if name != APEX and not key.spec.allows(name):
+                continue  # Reading a node decodes all of its records.
+            for code, content in self.node(name).items():
+                if content.values and self._is_visible(key, name, code):
                     yield self.to_rrset(name, code, content)
+
+    def _is_visible(self, key: UpdateKey, name: str, code: int) -> bool:
+        if (name, code) == (APEX, RdataType.NS):
+            return True
+        if code == RdataType.SOA or not key.spec.allows(name, type_name(code)):
+            return False
+        source = self._sources.get(name, {}).get(code)
+        return self._owns_zone or (source is not None and source.key.namespace == self.scope.namespace)
 
     def to_rrset(self, name: str, code: int, content: Content) -> dns.rrset.RRset:
         kind = RdataType.make(code)

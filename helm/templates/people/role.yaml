@@ -32,13 +32,14 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [dns.appthrust.io]
-  resources: [recordsets, recordwithdrawals{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
+  resources: [recordsets{{ if .Values.updateGateway.enabled }}, updatekeys{{ end }}]
   verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [endpoint.dns.appthrust.io]
   resources: [endpointrecordsets]
   verbs: [create, update, patch, delete, deletecollection]
 ---
-# Only admins write Zones, because a Zone grants access to other namespaces.
+# Only admins write Zones, because a Zone grants access to other namespaces, and RecordWithdrawals, because even a
+# rejected one counts against the limit of the Zone that it names and blocks its deletion.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -48,6 +49,6 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [dns.appthrust.io]
-  resources: [zones]
+  resources: [zones, recordwithdrawals]
   verbs: [create, update, patch, delete, deletecollection]
 {{- end }}

@@ -20,9 +20,12 @@ import dns.update
 
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS
+from kube.objects import ResourceRef
+from tests.cluster.installation import gateway_opt_in
 from tests.product.claim import ZONE, manifest
 from tests.product.harness import TIMEOUT_S, Harness, condition
 from tests.server.client import query_udp
+from tools.control_plane import binary_dir
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,9 +111,21 @@ def key_manifests(namespace: str, name: str, **spec: Any) -> tuple[dns.tsig.Key,
     )
 
 
+async def opt_in(harness: Harness) -> None:
+    """On a real control plane, let the gateway serve the test's namespace."""
+    for each in gateway_opt_in(harness.namespace) if binary_dir() else ():
+        ref = ResourceRef("rbac.authorization.k8s.io", "v1", f"{each['kind'].lower()}s", each["kind"])
+        await harness.client.apply(ref, each)
+
+
 async def create_key(harness: Harness, name: str = "key", **spec: Any) -> Updater:
+    def is_evaluated(obj: Any) -> bool:
+        accepted = condition(obj, "Accepted")
+        return accepted is not None and accepted["reason"] != "GatewayNotAllowed"  # RBAC takes a moment to apply.
+
     key, secret, update_key = key_manifests(harness.namespace, name, **spec)
+    await opt_in(harness)
     await harness.client.create(SECRETS, secret)
     await harness.client.create(UPDATE_KEYS, update_key)
-    await harness.until_exists(UPDATE_KEYS, name, lambda obj: condition(obj, "Accepted") is not None)
+    await harness.until_exists(UPDATE_KEYS, name, is_evaluated)
     return Updater(harness.server.port, harness.domain, key)

@@ -16,7 +16,7 @@ from tests.cli.command import Cli
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.product import Product
-from tests.product.update.client import nsupdate
+from tests.product.update.client import nsupdate, opt_in
 
 
 async def test_acme_key_works_with_nsupdate_until_it_is_deleted(
@@ -31,6 +31,7 @@ async def test_acme_key_works_with_nsupdate_until_it_is_deleted(
         nsupdate(product.dns.port, f"-k{tmp_path / 'key'}", f"add {owner}.{harness.domain} 60 TXT token")
 
     await harness.set_up()
+    await opt_in(harness)
     create = ("create", "acme", "--zone", harness.domain, "--acme")
     (tmp_path / "key").write_text(await run(*create))
     await harness.until_condition(UPDATE_KEYS, "acme", "Accepted", "True", "Accepted")

@@ -113,7 +113,7 @@ async def test_tenant_key_reads_and_writes_only_what_it_was_granted(product: Pro
     await harness.set_up(claim("private.app", "A", "192.0.2.9"))
     granting = zone(harness.domain)
     selector = {"matchLabels": {"kubernetes.io/metadata.name": tenant.namespace}}
-    records = [{"name": {"pattern": ".*app"}, "types": ["A"]}]
+    records = [{"name": {"pattern": ".*app"}, "types": ["A", "AAAA"]}]
     granting["spec"]["allowedRecordSets"] = [{"namespaces": {"selector": selector}, "records": records}]
     await harness.apply(granting)
     await harness.until_programmed(ZONES, ZONE)
@@ -121,6 +121,7 @@ async def test_tenant_key_reads_and_writes_only_what_it_was_granted(product: Pro
     owner, granted, denied = [await create_key(each, zoneRef=ref) for each in (harness, tenant, stranger)]
     assert await granted.send("add app 60 A 192.0.2.1", ADD) == "REFUSED"
     assert await granted.send("add app 60 A 192.0.2.2") == "NOERROR"
+    assert await granted.send("add private.app 60 AAAA 2001:db8::1") == "REFUSED"
     assert await owner.send("delete app") == "REFUSED"
     assert await denied.send("present app") == "REFUSED"
     assert (await denied.exchange(denied.signed_query("@", "AXFR"))).rcode().name == "REFUSED"

@@ -1,0 +1,87 @@
+"""Whether the RecordSets that an update changed have been published, without I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from enum import IntEnum
+from typing import Final
+
+from dns.rdatatype import RdataType
+
+from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
+from controllers.api.record_set import RecordSet
+from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
+from controllers.apps.update.message import RejectedError
+from controllers.apps.update.plan import RRsetKey
+from controllers.apps.update.view import ZoneView
+
+_PROVIDER_REJECTIONS: Final = (Reason.PROVIDER_CONFLICT, Reason.PROVIDER_INVALID_REQUEST)
+
+
+class Progress(IntEnum):
+    """How far a change has come."""
+
+    STORED = 0
+    """Only the RecordSet has the change."""
+    COMPOSED = 1
+    """The ZoneUnit has the change."""
+    CONFIRMED = 2
+    """The name servers serve the change, or a cloud provider has seen it and not rejected it."""
+
+
+def find_progress(view: ZoneView, touched: Collection[RRsetKey]) -> Progress:
+    """Return the progress of the slowest `touched` RRset. The type ANY stands for every type at its name.
+
+    Raises:
+        RejectedError: The core controller or the provider has rejected one of them.
+    """
+    items = {item.key: item for unit in view.units for item in unit.spec.record_sets}
+    results = {result.key: result for unit in view.units for result in unit.status.record_sets}
+    slowest = Progress.CONFIRMED
+    for claim in view.claims:
+        name = claim.spec.name
+        if (name, claim.spec.type.code) not in touched and (name, RdataType.ANY) not in touched:
+            continue
+        if claim.deleting:
+            progress = _deletion_progress(items.get(claim.key), is_hosted=view.is_hosted)
+        else:
+            progress = _write_progress(claim, items.get(claim.key), results.get(claim.key), is_hosted=view.is_hosted)
+        slowest = min(slowest, progress)
+    return slowest
+
+
+def _deletion_progress(item: UnitRecordSet | None, *, is_hosted: bool) -> Progress:
+    if item is None:
+        return Progress.CONFIRMED  # The item is removed once the provider has deleted the records.
+    if not item.deletion_requested:
+        return Progress.STORED
+    # A deletion cannot conflict with anything, so there is no reason to wait for a cloud provider.
+    return Progress.COMPOSED if is_hosted else Progress.CONFIRMED
+
+
+def _write_progress(
+    claim: RecordSet, item: UnitRecordSet | None, result: UnitRecordSetStatus | None, *, is_hosted: bool
+) -> Progress:
+    generation = claim.meta.generation
+    own_conditions = [each for each in claim.status.conditions if each.observed_generation == generation]
+    if item is None or item.deletion_requested or item.observed_generation != generation:
+        _raise_if_rejected(claim, own_conditions)
+        return Progress.STORED
+
+    # The provider's result is in the ZoneUnit before the core controller copies it to the RecordSet.
+    reported = result.conditions if result is not None and result.observed_generation == generation else ()
+    _raise_if_rejected(claim, reported or own_conditions)
+    programmed = find_condition(reported, ConditionType.PROGRAMMED)
+    if programmed is None:
+        return Progress.COMPOSED
+    if is_hosted and programmed.status is not ConditionStatus.TRUE:
+        return Progress.COMPOSED
+    return Progress.CONFIRMED
+
+
+def _raise_if_rejected(claim: RecordSet, conditions: Sequence[Condition]) -> None:
+    for each in conditions:
+        # Other reasons, such as an outage of the provider, pass without a change to the RecordSet.
+        is_final = each.type == ConditionType.ACCEPTED or each.reason in _PROVIDER_REJECTIONS
+        if is_final and each.status is ConditionStatus.FALSE:
+            raise RejectedError(f"{claim.spec.name} {claim.spec.type}: {each.reason}: {each.message}")

@@ -1,0 +1,220 @@
+"""Requests to a gateway, and the progress of changes, with caches that the test fills."""
+
+from __future__ import annotations
+
+import asyncio
+from base64 import b64encode
+from dataclasses import replace
+from typing import Any
+from unittest.mock import AsyncMock, Mock
+
+import dns.message
+import dns.tsig
+import dns.update
+import pytest
+from dns.flags import AA
+from dns.rcode import Rcode
+from dns.rdatatype import RdataType
+
+from controllers.api.record_set import RecordSet, RecordSetStatus
+from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, parse_update_key
+from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit
+from controllers.apps.update.gateway import UpdateGateway
+from controllers.apps.update.keys import KeyStore
+from controllers.apps.update.message import RejectedError
+from controllers.apps.update.publication import Progress, find_progress
+from controllers.apps.update.view import Scope, UpdateContext, ZoneView, dynamic_scopes, object_name
+from controllers.core.declaration.grant import evaluate_grants, has_grant
+from controllers.core.zoneunit.compose import compose
+from kube.informer import Indexer, ObjectVersion
+from kube.objects import ObjectMeta
+from tests.controllers.core import build
+
+SECRET = bytes(32)
+CLOUD = {"name": "cloud.test", "version": "v1"}
+GRANT = {
+    "namespaces": {"selector": {"matchLabels": {"granted": "yes"}}},
+    "records": [{"name": {"pattern": "app"}, "types": ["A"]}],
+}
+WWW = ("www", RdataType.A)
+
+
+def put(cache: Any, obj: Any) -> None:
+    cache.put(obj.key, cache.build_entry(obj, ObjectVersion("", "")))
+
+
+def dynamic(name: str = "www", **metadata: Any) -> RecordSet:
+    metadata = {"labels": {DYNAMIC_LABEL: "true"}, **metadata}
+    return build.record_set(object_name(build.ZONE, name, "A"), name, metadata=metadata)
+
+
+def unit_of(*claims: RecordSet, **item_fields: Any) -> ZoneUnit:
+    (unit,) = build.units(compose(build.inputs(*claims)))
+    items = tuple(item.model_copy(update=item_fields) for item in unit.spec.record_sets)
+    return replace(unit, spec=unit.spec.model_copy(update={"record_sets": items}))
+
+
+class Gateway:
+    """A gateway for a cloud zone with the records www and static. Every update that reaches the queue succeeds."""
+
+    def __init__(self, tasks: asyncio.TaskGroup) -> None:
+        caches: list[Any] = [Indexer() for _ in range(4)]
+        client = AsyncMock(get=self._get)
+        self.context = UpdateContext(
+            client, caches[0], caches[1], caches[2], caches[3], evaluate_grants, has_grant, Mock()
+        )
+        self.gateway = UpdateGateway(self.context)
+        self.gateway._keys, self.gateway._tasks = KeyStore(self.context), tasks
+        self.gateway._reconciler = Mock(submit=lambda update: update.result.set_result(None))
+        self.gateway.ready.set()
+        self.secret: dict[str, Any] = {"metadata": {}, "data": {"secret": b64encode(b64encode(SECRET))}}
+        put(self.context.zones, build.zone(provider=CLOUD, allowedRecordSets=[GRANT]))
+        put(self.context.namespaces, ObjectMeta("tenant", labels={"granted": "yes"}))
+        put(self.context.record_sets, dynamic())
+        put(self.context.zone_units, unit_of(dynamic(), build.record_set("static", "static")))
+        self.use_key("team")
+
+    def use_key(self, namespace: str, *names: str) -> None:
+        spec = {"zoneRef": build.ZONE._asdict(), "secretRef": {"name": "key"}, "names": names or ["*"], "types": ["*"]}
+        self._stored_key = {"metadata": build.meta(namespace, "key"), "spec": spec}
+        put(self.gateway._keys.informer._store, parse_update_key(self._stored_key))
+        self.key = dns.tsig.Key(f"key.{namespace}", SECRET)
+
+    async def _get(self, ref: object, **_: object) -> dict[str, Any]:
+        return self._stored_key if ref == UPDATE_KEYS else self.secret
+
+    async def send(self, wire: bytes) -> list[dns.message.Message]:
+        return [dns.message.from_wire(each, keyring=False) async for each in self.gateway.handle(wire, "client")]
+
+    async def query(self, name: str, kind: str, rdclass: str = "IN") -> dns.message.Message:
+        query = dns.message.make_query(f"{name}.example.com".removeprefix("@."), kind, rdclass, use_edns=0)
+        query.use_tsig(self.key)
+        return (await self.send(query.to_wire()))[0]
+
+    def view(self, namespace: str = "team") -> ZoneView:
+        return ZoneView(self.context, Scope(namespace, build.ZONE))
+
+
+@pytest.fixture
+async def gateway() -> Gateway:
+    tasks: Any = Mock(create_task=asyncio.create_task)  # Every test awaits the updates that it starts.
+    return Gateway(tasks)
+
+
+@pytest.mark.parametrize(
+    ("question", "answer", "authority"),
+    [
+        ("www A", ["A"], []),
+        ("www TXT", [], ["SOA"]),
+        ("@ SOA", ["SOA"], []),
+        ("@ NS", ["NS"], []),
+        ("www NS", [], []),
+        ("@ AXFR", ["SOA", "NS", "A", "SOA"], []),
+    ],
+)
+async def test_key_reads_its_names(gateway: Gateway, question: str, answer: list[str], authority: list[str]) -> None:
+    gateway.use_key("team", "www")
+    reply = await gateway.query(*question.split())
+    assert {each.rdtype.name for each in reply.answer} == set(answer)
+    assert sum(each.rdtype == RdataType.A for each in reply.answer) == answer.count("A")
+    assert [each.rdtype.name for each in reply.authority] == authority
+    assert reply.flags & AA
+
+
+async def test_other_names_classes_and_namespaces_are_not_readable(gateway: Gateway) -> None:
+    assert (await gateway.query("www", "A", "CH")).rcode() == Rcode.REFUSED
+    assert {each.rdtype.name for each in (await gateway.query("@", "ANY")).answer} == {"NS"}
+    gateway.use_key("tenant")
+    assert {each.rdtype.name for each in (await gateway.query("@", "AXFR")).answer} == {"SOA", "NS"}
+    with pytest.raises(RejectedError):
+        gateway.view("stranger")
+
+
+@pytest.mark.parametrize(("name", "rcode"), [("app", Rcode.NOERROR), ("static", Rcode.REFUSED)])
+async def test_prerequisites_cannot_probe_a_cloud_zone(gateway: Gateway, name: str, rcode: Rcode) -> None:
+    gateway.use_key("tenant")
+    update = dns.update.UpdateMessage("example.com", keyring=gateway.key)
+    update.present(name)
+    (reply,) = await gateway.send(update.to_wire())
+    assert (reply.rcode(), reply.flags & AA) == (rcode, 0)
+
+
+async def test_malformed_packets(gateway: Gateway) -> None:
+    wire = dns.message.make_query("example.com", "SOA").to_wire()
+    assert await gateway.send(wire[:11]) == await gateway.send(wire[:2] + b"\x80" + wire[3:]) == []
+    for malformed in (wire + b"x", wire[:5] + b"\x02" + wire[6:]):
+        assert (await gateway.send(malformed))[0].rcode() == Rcode.FORMERR
+
+
+@pytest.mark.parametrize("problem", ["short", "terminating", "algorithm"])
+async def test_unusable_key_is_rejected_without_an_explanation(gateway: Gateway, problem: str) -> None:
+    if problem == "short":
+        gateway.secret["data"]["secret"] = b64encode(b64encode(b"short"))
+        gateway.key = dns.tsig.Key(gateway.key.name, b"short")
+    elif problem == "terminating":
+        gateway.secret["metadata"]["deletionTimestamp"] = build.NOW
+    else:
+        gateway.key = dns.tsig.Key(gateway.key.name, SECRET, "hmac-sha512")
+    reply = await gateway.query("www", "A")
+    assert (reply.tsig_error, list(reply.options)) == (Rcode.BADKEY, [])
+
+
+async def test_view_prefers_dynamic_record_sets_and_omits_terminating_items(gateway: Gateway) -> None:
+    assert [gateway.view().node(name)[RdataType.A].read_only for name in ("www", "static")] == [False, True]
+    put(gateway.context.zone_units, unit_of(build.record_set("static", "static"), deletion_requested=True))
+    assert gateway.view().node("static") == {}
+    assert dynamic_scopes(dynamic(labels={})) == ()
+    put(gateway.context.zones, build.zone(domainName="example.net"))
+    with pytest.raises(RejectedError):
+        gateway.view()
+
+
+PENDING, CONFLICT = ("False", "ProviderChangePending"), ("False", "ProviderConflict")
+
+
+@pytest.mark.parametrize(
+    ("item", "programmed", "reported_generation", "hosted", "cloud"),
+    [
+        ({}, ("True", "Programmed"), 1, Progress.CONFIRMED, Progress.CONFIRMED),
+        ({}, PENDING, 1, Progress.COMPOSED, Progress.CONFIRMED),
+        ({}, CONFLICT, 0, Progress.COMPOSED, Progress.COMPOSED),
+        ({"observed_generation": 0}, CONFLICT, 0, Progress.STORED, Progress.STORED),
+        ({"deletion_requested": True}, ("True", "Programmed"), 1, Progress.STORED, Progress.STORED),
+        ({}, CONFLICT, 1, None, None),
+    ],
+)
+async def test_progress_of_a_write(
+    gateway: Gateway,
+    item: dict[str, Any],
+    programmed: tuple[str, str],
+    reported_generation: int,
+    hosted: Progress | None,
+    cloud: Progress | None,
+) -> None:
+    unit = unit_of(dynamic(), **item)
+    conditions = [build.condition("Accepted", "True", "Accepted"), build.condition("Programmed", *programmed)]
+    stored = unit.status.record_sets[0].dump() | {"observedGeneration": reported_generation, "conditions": conditions}
+    results = (UnitRecordSetStatus.model_validate(stored),)
+    put(gateway.context.zone_units, replace(unit, status=unit.status.model_copy(update={"record_sets": results})))
+    view = gateway.view()
+    for view.is_hosted, expected in ((True, hosted), (False, cloud)):
+        if expected is None:
+            with pytest.raises(RejectedError, match="ProviderConflict"):
+                find_progress(view, [WWW])
+        else:
+            assert find_progress(view, [WWW]) == find_progress(view, [("www", RdataType.ANY)]) == expected
+        assert find_progress(view, [("other", RdataType.A)]) == Progress.CONFIRMED
+
+
+async def test_progress_of_a_deletion_and_of_a_rejected_record_set(gateway: Gateway) -> None:
+    put(gateway.context.record_sets, dynamic(**build.deleting()))
+    assert find_progress(gateway.view(), [WWW]) == Progress.STORED
+    put(gateway.context.zone_units, unit_of(dynamic(), deletion_requested=True))
+    view = gateway.view()
+    for view.is_hosted, expected in ((True, Progress.COMPOSED), (False, Progress.CONFIRMED)):
+        assert find_progress(view, [WWW]) == expected
+
+    status = RecordSetStatus.model_validate({"conditions": [build.condition("Accepted", "False", "RecordSetConflict")]})
+    put(gateway.context.record_sets, replace(dynamic(), status=status))
+    with pytest.raises(RejectedError, match="RecordSetConflict"):
+        find_progress(gateway.view(), [WWW])

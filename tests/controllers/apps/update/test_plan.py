@@ -1,0 +1,137 @@
+"""Prerequisites and update operations (RFC 2136 sections 3.2 and 3.4)."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import dns.rdata
+import dns.rdataclass
+import pytest
+from dns.rdatatype import RdataType
+
+from controllers.api.update_key import parse_update_key
+from controllers.apps.update.message import Record, RejectedError
+from controllers.apps.update.plan import Changes, Content, Value, check_prerequisites, plan_updates
+from tests.controllers.core.build import meta
+
+SPEC = {"zoneRef": {"name": "example"}, "secretRef": {"name": "key"}, "names": ["*"], "types": ["*"]}
+KEY = parse_update_key({"metadata": meta("team", "key"), "spec": SPEC})
+SOA = "a. b. 1 1 1 1 1"
+
+
+def record(text: str) -> Record:
+    """Parse `name ttl CLASS TYPE [data]`."""
+    name, ttl, rdclass, kind, *data = text.split(maxsplit=4)
+    rdata = dns.rdata.from_text("IN", kind, data[0]).to_wire() if data else b""
+    return Record(name, RdataType.make(kind), dns.rdataclass.from_text(rdclass), int(ttl), rdata or b"")
+
+
+def content(kind: str, data: str, *, read_only: bool = False) -> Content:
+    rdata = record(f"x 60 IN {kind} {data}").rdata
+    return Content(60, {rdata: Value(rdata, "" if read_only else "key")}, read_only=read_only)
+
+
+ZONE: dict[str, dict[int, Content]] = {
+    "@": {RdataType.SOA: content("SOA", SOA, read_only=True), RdataType.NS: content("NS", "ns.", read_only=True)},
+    "www": {RdataType.A: content("A", "192.0.2.1")},
+    "link": {RdataType.CNAME: content("CNAME", "a.")},
+    "static": {RdataType.A: content("A", "192.0.2.1", read_only=True)},
+    "alias": {RdataType.A: Content(1, read_only=True)},
+}
+
+
+def read(name: str) -> dict[int, Content]:
+    return ZONE.get(name, {})
+
+
+@pytest.mark.parametrize(
+    ("text", "rcode"),
+    [
+        ("www 0 ANY ANY", None),
+        ("www 0 ANY A", None),
+        ("www 0 IN A 192.0.2.1", None),
+        ("www 0 NONE TXT", None),
+        ("new 0 NONE ANY", None),
+        ("new 0 ANY ANY", "NXDOMAIN"),
+        ("www 0 ANY TXT", "NXRRSET"),
+        ("www 0 IN A 192.0.2.2", "NXRRSET"),
+        ("www 0 NONE ANY", "YXDOMAIN"),
+        ("www 0 NONE A", "YXRRSET"),
+        ("www 1 ANY A", "FORMERR"),
+        ("www 0 ANY A 192.0.2.1", "FORMERR"),
+        ("www 0 CH A", "FORMERR"),
+    ],
+)
+def test_prerequisite(text: str, rcode: str | None) -> None:
+    if rcode is None:
+        check_prerequisites([record(text)], read)
+        return
+    with pytest.raises(RejectedError) as caught:
+        check_prerequisites([record(text)], read)
+    assert caught.value.rcode.name == rcode
+
+
+def plan(*texts: str) -> tuple[Changes, list[Record]]:
+    ignored: list[Record] = []
+    return plan_updates(map(record, texts), read, KEY, 1000, ignored.append), ignored
+
+
+@pytest.mark.parametrize(
+    ("texts", "sizes"),
+    [
+        (["www 60 IN A 192.0.2.2"], {"www A": 2}),
+        (["www 60 IN A 192.0.2.1"], {}),
+        (["www 90 IN A 192.0.2.1"], {"www A": 1}),
+        (["www 0 NONE A 192.0.2.1"], {"www A": 0}),
+        (["www 0 NONE A 192.0.2.2"], {}),
+        (["www 0 ANY A"], {"www A": 0}),
+        (["www 0 ANY TXT"], {}),
+        (["www 0 ANY ANY", "www 60 IN CNAME a."], {"www A": 0, "www CNAME": 1}),
+        (["link 60 IN CNAME b."], {"link CNAME": 1}),
+        (["@ 0 ANY ANY"], {}),
+        (["static 0 ANY A", "static 60 IN A 192.0.2.1"], {}),
+        (["alias 60 IN TXT x"], {"alias TXT": 1}),
+    ],
+)
+def test_net_changes(texts: list[str], sizes: dict[str, int]) -> None:
+    changes, ignored = plan(*texts)
+    assert {f"{name} {RdataType(code).name}": len(each.values) for (name, code), each in changes.items()} == sizes
+    assert ignored == []
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "@ 0 ANY NS",
+        "@ 0 ANY SOA",
+        f"@ 0 NONE SOA {SOA}",
+        "www 60 IN CNAME a.",
+        "alias 60 IN CNAME a.",
+        "link 60 IN TXT x",
+    ],
+)
+def test_ignored_update(text: str) -> None:
+    assert plan(text) == ({}, [record(text)])
+
+
+@pytest.mark.parametrize(
+    "text", ["static 0 ANY A", "static 90 IN A 192.0.2.1", "alias 0 ANY A", f"new 60 IN SOA {SOA}"]
+)
+def test_unmanaged_records_cannot_change(text: str) -> None:
+    with pytest.raises(RejectedError, match="not managed"):
+        plan(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "lifetime_s", "expires_at"),
+    [
+        ("_acme-challenge.a 60 IN TXT x", 5, 1005),
+        ("_acme-challenge.a 60 IN TXT x", 0, 0),
+        ("_acme-challenge.a 60 IN CNAME a.", 5, 0),
+        ("a 60 IN TXT x", 5, 0),
+    ],
+)
+def test_only_challenges_expire(text: str, lifetime_s: int, expires_at: int) -> None:
+    key = replace(KEY, spec=KEY.spec.model_copy(update={"challenge_lifetime_seconds": lifetime_s}))
+    (changed,) = plan_updates([record(text)], read, key, 1000, [].append).values()
+    assert [each.expires_at for each in changed.values.values()] == [expires_at]
