@@ -44,7 +44,8 @@ class PreviousRelease(Release):
     def upgrade(self) -> None:
         crds = helm("show", "crds", str(self.chart)).stdout
         self.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=crds)
-        self.helm.ok("upgrade", "dns-api", str(self.chart), "--reset-then-reuse-values", "--timeout=60s")
+        upgrade = ("upgrade", "dns-api", str(self.chart), "--reset-then-reuse-values", "--timeout=60s")
+        self.helm.ok(*upgrade, "--set=updateGateway.namespaces.platform={dhcp-tsig}")
         self._read_manifests()
 
     def _read_manifests(self) -> None:
