@@ -1,7 +1,8 @@
-"""`dns-api dnssec`: inspect signed zones, and replace or import their keys."""
+"""`dns-api dnssec`: inspect signed zones, and replace, import or export their keys."""
 
 from __future__ import annotations
 
+import os
 import re
 import time
 from collections.abc import Mapping
@@ -20,14 +21,17 @@ from cli.key import find_zone
 from cli.table import TableWriter
 from cli.zone.lifecycle_command import disable_command, enable_command
 from controllers.api.group import DNSSEC_LABEL, DNSSEC_NAMESPACE, SECRETS, ZONES
-from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem
-from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, load_private_key
+from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem, format_key_files
+from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record, load_private_key
+from controllers.providers.hosted.dnssec.rollover import add_keys
 from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
     NO_DS_ANNOTATION,
     RESTORE_HINT,
     RETIRE_ANNOTATION,
     STANDBY_ENTRY,
+    STATE_ENTRY,
+    KeySecret,
     build_secret,
     merge_keys,
     secret_name,
@@ -37,6 +41,7 @@ from kube.errors import AlreadyExists, NotFound
 from kube.objects import ObjectKey
 
 ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help="Name or domain of the Zone.")
+KeyNamespaceOption = Annotated[str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")]
 
 
 def register(app: typer.Typer) -> None:
@@ -46,6 +51,8 @@ def register(app: typer.Typer) -> None:
     commands.command("status")(with_option_groups(status_command))
     commands.command("rollover")(with_option_groups(rollover_command))
     commands.command("import")(with_option_groups(import_command))
+    commands.command("export")(with_option_groups(export_command))
+    commands.command("generate")(with_option_groups(generate_command))
     commands.command("reset")(with_option_groups(reset_command))
     commands.command("confirm-no-ds")(with_option_groups(confirm_command))
     app.add_typer(commands)
@@ -88,6 +95,7 @@ def _format_status(status: Mapping[str, Any]) -> str:
     fields += (("DS", f"{status['domainName']}. IN DS {each}") for each in status["ds"])
     fields += [("Next action", status["nextAction"]), ("Not before", status.get("nextActionTime"))]
     fields += [("Signed until", status.get("signaturesExpire")), ("Secret", status["secret"])]
+    fields += [("Warning", status.get("clockWarning"))]
     columns = ("tag", "role", "algorithm", "state", "created")
     rows = [[each.upper() for each in columns], *([str(key[each]) for each in columns] for key in status["keys"])]
     return "\n".join(
@@ -109,7 +117,8 @@ def rollover_command(
     async def start(client: Client) -> int:
         status = dnssec_status(await _get_signed(client, zone, connection.namespace))
         keys = [key for key in status["keys"] if key["role"] == role]
-        if status["phase"] in ("Disabling", "Error") or any(key["state"] in ("Published", "Retired") for key in keys):
+        is_rolling_over = any(key["state"] in ("Published", "Retired") for key in keys)
+        if status["phase"] in ("Disabling", "Error") or is_rolling_over or not keys:
             raise CommandError(
                 f"Zone {zone} cannot start a {role} rollover in phase {status['phase']}: {status['nextAction']}"
             )
@@ -183,9 +192,7 @@ def import_command(
     files: Annotated[
         list[Path], typer.Argument(metavar="FILE...", help="K*.key or K*.private files. Both must exist.")
     ],
-    key_namespace: Annotated[
-        str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")
-    ] = DNSSEC_NAMESPACE,
+    key_namespace: KeyNamespaceOption = DNSSEC_NAMESPACE,
     *,
     flags: ConnectionFlags,
 ) -> None:
@@ -213,17 +220,128 @@ def import_command(
             await client.create(SECRETS, manifest)
         except AlreadyExists:
             live = await client.get(SECRETS, namespace=secret.namespace, name=secret.name)
-            if STANDBY_ENTRY not in (data := merge_keys(live.get("data", {}), manifest["data"])):
+            data = merge_keys(live.get("data", {}), manifest["data"])
+            is_standby = STANDBY_ENTRY in data
+            if not is_standby and data[STATE_ENTRY] != manifest["data"][STATE_ENTRY]:
                 raise CommandError(
                     f"{domains[0]} already has keys in Secret {secret}; if no DS record refers to them, "
                     "delete the Zone and the Secret, and import again"
                 ) from None
             await client.update(SECRETS, live | {"data": data})
-            typer.echo("warning: the zone keeps its current keys unless the parent refers only to these", err=True)
+            if is_standby:
+                typer.echo("warning: the zone keeps its current keys unless the parent refers only to these", err=True)
         typer.echo(f"imported {', '.join(key.id for key in ring.keys)} for {domains[0]} in namespace {zone_namespace}")
         return 0
 
     run_with_client(connection, store)
+
+
+def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags) -> None:
+    """Generate a Zone's first keys although its parent has DS records for other keys.
+
+    Validation fails on these name servers until the parent has the new DS record.
+    """
+    connection = flags.connect()
+
+    async def generate(client: Client) -> int:
+        obj = await _get_signed(client, zone, connection.namespace)
+        status = dnssec_status(obj)
+        if status["keys"] or "/" not in status["secret"]:
+            raise CommandError(f"Zone {zone} is not waiting for its first keys; see `dns-api dnssec status {zone}`")
+        secret = ObjectKey(*status["secret"].split("/"))
+        ring, pems = add_keys(KeyRing(()), (), int(time.time()))
+        await _store_first_keys(client, secret, ring, pems)
+        domain = obj["spec"]["domainName"]
+        typer.echo(f"generated {', '.join(key.id for key in ring.keys)}; the parent needs this record:")
+        typer.echo(f"{domain}. IN DS {ds_record(domain, ring.select(Role.KSK)[0])}")
+        return 0
+
+    run_with_client(connection, generate)
+
+
+async def _store_first_keys(client: Client, secret: ObjectKey, ring: KeyRing, pems: Mapping[str, bytes]) -> None:
+    """Create a zone's Secret, or fill one whose keys have all been removed. Raises CommandError if it may have any."""
+    try:
+        live = KeySecret.parse(await client.get(SECRETS, **secret._asdict()))
+    except NotFound:
+        await client.create(SECRETS, build_secret(secret, ring, pems))
+        return
+    if live.ring is None or live.ring.keys:
+        raise CommandError(f"Secret {secret} already has keys; see `dns-api dnssec status`")
+    await client.update(SECRETS, build_secret(secret, ring, pems, live.meta))
+
+
+def export_command(
+    zone: Annotated[str, typer.Argument(metavar="ZONE", help="Name or domain of the Zone. Give the domain of a deleted one.")],
+    directory: Annotated[Path, typer.Option("--dir", metavar="DIR", help="Directory for the files.")] = Path(),
+    key_namespace: KeyNamespaceOption = DNSSEC_NAMESPACE,
+    *,
+    flags: ConnectionFlags,
+) -> None:
+    """Write a zone's keys as K*.key and K*.private files in BIND format, for another signer or `dnssec import`.
+
+    The files have mode 600, and existing ones are not overwritten.
+    """
+    connection = flags.connect()
+
+    async def export(client: Client) -> int:
+        domain, key = await _locate_keys(client, zone, connection.namespace, key_namespace)
+        try:
+            secret = KeySecret.parse(await client.get(SECRETS, **key._asdict()))
+        except NotFound:
+            raise CommandError(f"{domain} has no keys: Secret {key} does not exist; check --namespace and --key-namespace") from None
+        for path in _write_new_files(directory, _format_keys(domain, secret)):
+            typer.echo(path)
+        return 0
+
+    run_with_client(connection, export)
+
+
+async def _locate_keys(client: Client, name: str, namespace: str, key_namespace: str) -> tuple[str, ObjectKey]:
+    """Return a zone's domain and Secret. The Secret outlives the Zone, so `name` can also be the domain of a deleted one."""
+    try:
+        key, _ = await find_zone(client, name, namespace)
+        zone = await client.get(ZONES, **key._asdict())
+    except (CommandError, NotFound):
+        domain = name.lower().removesuffix(".")
+        return domain, ObjectKey(key_namespace, secret_name(namespace, domain))
+    domain = zone["spec"]["domainName"]
+    reported_namespace, _, _ = dnssec_status(zone).get("secret", "").rpartition("/")
+    return domain, ObjectKey(reported_namespace or key_namespace, secret_name(key.namespace, domain))
+
+
+def _format_keys(domain: str, secret: KeySecret) -> dict[str, str]:
+    """Return the key files by name. Raises CommandError unless every key is usable."""
+    ring = secret.ring
+    if ring is None or not ring.keys:
+        raise CommandError(f"Secret {secret.meta.key} has no valid keys; restore it from a backup")
+    files: dict[str, str] = {}
+    # A combined signing key has both roles but one pair of files, which must describe it as the KSK.
+    for key in (*ring.select(Role.ZSK), *ring.select(Role.KSK)):
+        private = load_private_key(key, secret.data.get(key.entry, b""))
+        if private is None:
+            raise CommandError(f"Secret {secret.meta.key} has no usable private key for {key.id}; restore it from a backup")
+        files |= format_key_files(domain, key, private, int(time.time()))
+    if any(key.is_in_transition for key in ring.keys):
+        typer.echo("warning: keys are being introduced or removed; export them again in the phase Secure", err=True)
+    return files
+
+
+def _write_new_files(directory: Path, files: Mapping[str, str]) -> list[Path]:
+    """Write files that only their owner can read. Raises CommandError, before writing any if one exists."""
+    paths = [directory / name for name in sorted(files)]
+    for path in paths:
+        if path.exists():
+            raise CommandError(f"{path} already exists; remove it or choose another --dir")
+    try:
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for path in paths:
+            descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+            with os.fdopen(descriptor, "w", encoding="utf-8") as file:
+                file.write(files[path.name])
+    except OSError as error:
+        raise CommandError(f"cannot write {error.filename or directory}: {error.strerror}") from None
+    return paths
 
 
 def read_bind_key(stem: str) -> tuple[str, Key, bytes]:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import struct
+from base64 import b64decode
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -11,9 +14,10 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.round import Server
 from controllers.providers.hosted.dnssec.keys import KeyRing, parse_ring
+from controllers.providers.hosted.dnssec.rrsig import SignatureFields
 from controllers.providers.hosted.dnssec.signer import SigningConfig
 from controllers.providers.hosted.parameters import DnssecPolicy, ZoneHeader
-from controllers.providers.hosted.zoneunit.publisher import STATE_ANNOTATION, Signing
+from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION, STATE_ANNOTATION, Signing
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHistory
 from controllers.providers.hosted.zoneunit.status import compute_rollout
 from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
@@ -28,11 +32,15 @@ class PublishedZone:
     Attributes:
         ring: The copy of the key ring that the snapshot was signed with.
         unsigned_until_s: Unix time until which resolvers may cache answers from before the zone was signed.
+        first_expiration_s: Unix time at which the first signature expires.
+        soa_expiration_s: Unix time at which the SOA's signature expires, or None if there is none.
     """
 
     is_signed: bool
     ring: KeyRing | None = None
     unsigned_until_s: int = 0
+    first_expiration_s: int = 0
+    soa_expiration_s: int | None = None
 
     @classmethod
     def from_manifest(cls, manifest: ManifestObject) -> PublishedZone:
@@ -40,7 +48,16 @@ class PublishedZone:
             is_signed=bool(manifest.spec.soa_signatures),
             ring=parse_ring(manifest.meta.annotations.get(STATE_ANNOTATION, "")),
             unsigned_until_s=manifest.time_s(UNSIGNED_UNTIL),
+            first_expiration_s=manifest.time_s(EXPIRATION_ANNOTATION),
+            soa_expiration_s=_soa_expiration_s(manifest),
         )
+
+
+def _soa_expiration_s(manifest: ManifestObject) -> int | None:
+    for text in manifest.spec.soa_signatures or ():
+        with suppress(ValueError, struct.error):  # The publisher repairs a manifest that was edited.
+            return SignatureFields.parse(b64decode(text)).expiration_s
+    return None
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +77,8 @@ class ZoneInputs:
     Attributes:
         policy: The policy in the ZoneClass, or None while the class or the ZoneUnit is unusable.
         header: The zone's SOA and name servers. It is set whenever `policy` is.
-        published: None if the zone has no HostedZone.
+        published: The zone's HostedZone or, until it has one, that of the Zone that it replaces.
+        moved_from: The namespace whose keys the zone takes over with its owner's consent, until the zone is published.
         reports_keys: Whether the ZoneUnit's status lists keys.
         record_keys: The published record sets, or None before the first publication of this leadership term.
     """
@@ -72,6 +90,7 @@ class ZoneInputs:
     resolvers: tuple[Address, ...] = ()
     endpoints: tuple[Server, ...] = ()
     published: PublishedZone | None = None
+    moved_from: str | None = None
     rollout: SignedRollout | None = None
     reports_keys: bool = False
     record_keys: Collection[RecordKey] | None = None
@@ -88,6 +107,8 @@ def gather_inputs(
     view: HostedView, main: ZoneUnit, decision: PublishDecision, history: SnapshotHistory | None, signing: Signing
 ) -> ZoneInputs:
     """Collect the inputs. `signing` is as the previous reconcile left it."""
+    manifest = view.manifest or view.replaced_manifest
+    moved_from = main.spec.zone.moved_from if view.manifest is None else None
     return ZoneInputs(
         key=view.key,
         domain=main.spec.zone.domain_name,
@@ -95,7 +116,8 @@ def gather_inputs(
         header=decision.header,
         resolvers=decision.resolvers or (),
         endpoints=view.endpoints,
-        published=PublishedZone.from_manifest(view.manifest) if view.manifest else None,
+        published=PublishedZone.from_manifest(manifest) if manifest else None,
+        moved_from=moved_from.namespace if moved_from else None,
         rollout=_signed_rollout(view, decision, history, signing) if history else None,
         reports_keys=bool(reported_keys(main)),
         record_keys=(history.entries or {}) if history else None,

@@ -112,6 +112,18 @@ class CacheBound:
 
 
 @dataclass(frozen=True, slots=True)
+class ClockMargin:
+    """How far the true time may lie before or after the clock, because the clock has jumped.
+
+    Signatures cover this whole range until the Unix time `until_s`, which is None if the clock is trusted.
+    """
+
+    past_s: int = 0
+    future_s: int = 0
+    until_s: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class KeyRing:
     """The persistent DNSSEC state of a zone.
 
@@ -132,6 +144,7 @@ class KeyRing:
     dnskey_ttl: CacheBound = CacheBound()
     ds_ttl: CacheBound = CacheBound()
     unsign_s: int | None = None
+    clock_margin: ClockMargin = ClockMargin()
 
     def select(self, role: Role, *states: KeyState) -> list[Key]:
         """Return the keys of a role, oldest first. Without `states`, keys in any state are selected."""
@@ -154,6 +167,11 @@ class KeyRing:
     def accepts_standby(self) -> bool:
         """Whether the keys are in use, but the parent is not known to refer to them."""
         return self.is_in_use and not self.select(Role.KSK, KeyState.ACTIVE, KeyState.RETIRED)
+
+    def continues(self, other: KeyRing) -> bool:
+        """Return whether this is a later state of the keys in `other`."""
+        has_common_key = not {key.dnskey for key in self.keys}.isdisjoint(key.dnskey for key in other.keys)
+        return has_common_key and self.revision > other.revision
 
     def encode(self) -> str:
         return _RING.dump_json(self).decode()

@@ -13,14 +13,16 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from typing import Any, Final
 
+import structlog
+
 from controllers.api.condition import Reason, condition_false
 from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.hosted.dnssec.clock import ClockJump, ClockWatcher, apply_jump, jump_across_restart, trust_clock
 from controllers.providers.hosted.dnssec.inputs import SignedRollout, ZoneInputs, gather_inputs, reported_keys
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
-from controllers.providers.hosted.dnssec.parent import ParentMonitor, ParentRequest
+from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
 from controllers.providers.hosted.dnssec.rollover import (
-    ParentDS,
     add_keys,
     advance,
     end_of_life_s,
@@ -38,10 +40,11 @@ from controllers.providers.hosted.dnssec.secret import (
     secret_name,
 )
 from controllers.providers.hosted.dnssec.status import Phase, build_status
-from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
+from controllers.providers.hosted.dnssec.zone_keys import CHECKING_PARENT, ZoneKeys
 from controllers.providers.hosted.parameters import DnssecPolicy, parse_address_port
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION, Signing
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey, SnapshotHistory
+from controllers.providers.hosted.zoneunit.ttl_history import MAX_CACHE_TTL_S
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.context import ControllerContext
 from controllers.runtime.metrics import DNSSEC_ERROR, SIGNATURE_EXPIRY
@@ -52,6 +55,8 @@ from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
+
+_log = structlog.get_logger(__name__)
 
 PROPAGATION_DELAY_S: Final = 300
 RETRY_S: Final = 30.0
@@ -71,17 +76,22 @@ class KeyManager:
         self._context = context
         self._namespace = namespace
         self.parents = parents
+        self.clock = ClockWatcher(context.wall_clock, context.now)
         self.secrets = Informer(client, SECRETS, KeySecret.parse, namespace=namespace)
         self._written: MutationCache[KeySecret] = MutationCache(context.now)
         self._zones: dict[ObjectKey, ZoneKeys] = {}
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Watch the Secrets. Only the leader holds private keys, and missing permissions do not affect unsigned zones."""
+        """Watch the Secrets and the clock.
+
+        Only the leader holds private keys, and missing permissions do not affect unsigned zones.
+        """
         tasks = []
         try:
             if self._namespace:
                 tasks.append(asyncio.create_task(self.secrets.run()))
+                tasks.append(asyncio.create_task(self.clock.run()))
                 await self.secrets.attempted.wait()
             yield
         finally:
@@ -96,6 +106,10 @@ class KeyManager:
         if change.new is None:
             self._written.forget(change.key)
         return [key for key, zone in self._zones.items() if zone.secret_key == change.key]
+
+    def zones_for_clock_jump(self, jump: ClockJump) -> list[ObjectKey]:
+        _log.warning("system clock jumped", seconds=jump.size_s, signed_zones=len(self._zones))
+        return list(self._zones)
 
     def forget(self, key: ObjectKey) -> None:
         """Drop a zone's cached state. Its Secret stays, because the parent may still have the DS record."""
@@ -123,7 +137,8 @@ class KeyManager:
         """
         secret_key = ObjectKey(self._namespace, secret_name(inputs.key.namespace, inputs.domain))
         secret = self._get_secret(secret_key)
-        ring = _newest_ring(secret, inputs)
+        handed_over = self._find_handed_over_secret(inputs, secret)
+        ring = _newest_ring(handed_over or secret, inputs)
         if not _dnssec_applies(ring, inputs):
             self.forget(inputs.key)
             if secret is not None and inputs.policy is not None:
@@ -140,7 +155,10 @@ class KeyManager:
             self._require_access()
             if ring is None:
                 _require_first_use(zone, inputs)
-            await self._step(zone, inputs)
+            if handed_over is not None:
+                await self._take_over(zone, handed_over)
+            if await self._follow_clock(zone, inputs):
+                await self._step(zone, inputs)
             _require_private_keys(zone)
         except KeyUnavailableError as error:
             zone.signing.error = condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, f"Cannot sign the zone. {error}")
@@ -153,10 +171,13 @@ class KeyManager:
         if action is None:
             return {}
         expiration_s = manifest.time_s(EXPIRATION_ANNOTATION) if manifest else 0
-        status = build_status(zone.domain, zone.ring, action, str(zone.secret_key), expiration_s).dump()
-        if not zone.ring.keys:  # The state is lost, so the status must go on showing that the zone was signed.
-            status["keys"] = reported_keys(main)
-        return {"dnssec": status}
+        status = build_status(zone.domain, zone.ring, action, str(zone.secret_key), expiration_s)
+        if zone.clock_jump is not None:
+            status = status.model_copy(update={"clock_warning": zone.clock_jump.warning(self._now_s())})
+        data = status.dump()
+        if zone.signing.error and not zone.ring.keys:  # The status may be the last trace that the zone was signed.
+            data["keys"] = reported_keys(main)
+        return {"dnssec": data}
 
     def export_expiry(self, view: HostedView) -> None:
         """Export the expiry of the published signatures, even if the zone cannot be reconciled."""
@@ -210,12 +231,63 @@ class KeyManager:
             meta = secret.meta
             await self._client.delete(SECRETS, **meta.key._asdict(), resource_version=meta.resource_version)
 
+    def _find_handed_over_secret(self, inputs: ZoneInputs, own: KeySecret | None) -> KeySecret | None:
+        """Return the Secret of the namespace that the zone is moving from, unless it has been copied already."""
+        if inputs.moved_from is None:
+            return None
+        source = self._get_secret(ObjectKey(self._namespace, secret_name(inputs.moved_from, inputs.domain)))
+        if source is None or source.ring is None or not source.ring.is_in_use:
+            return None
+        own_ring = own.ring if own else None
+        if own_ring is not None and own_ring.continues(source.ring):
+            return None
+        return source
+
+    async def _take_over(self, zone: ZoneKeys, source: KeySecret) -> None:
+        """Copy the private keys of `zone.ring`. They replace any that remain from an earlier Zone in this namespace."""
+        if not await self._save(zone, zone.ring, source.data):
+            raise KeyUnavailableError(zone.problem)
+
+    async def _follow_clock(self, zone: ZoneKeys, inputs: ZoneInputs) -> bool:
+        """Adapt the ring to a jump of the clock. Return False if that cannot be stored, so its times are unreliable."""
+        if zone.missing and zone.ring.policy.enabled:  # Nothing is signed or timed until the keys are back.
+            return True
+        ring, now_s, offset_s = zone.ring, self._now_s(), self.clock.offset_s()
+        if not ring.is_in_use:
+            jump = None
+        elif zone.clock_offset_s is None:
+            jump = jump_across_restart(ring, inputs.published, now_s)
+        else:
+            jump = self.clock.jump_since(zone.clock_offset_s)
+
+        last_jump = zone.clock_jump
+        if jump is not None:
+            self.parents.forget(zone.key)  # The time of the last check is by the old clock.
+            ring = apply_jump(ring, jump)
+            if last_jump is not None and last_jump.is_undone_by(jump, ring.policy.signature_validity):
+                ring = trust_clock(ring, now_s)
+                last_jump = None
+            else:
+                last_jump = jump
+        elif ring.clock_margin.until_s is not None and now_s > ring.clock_margin.until_s:
+            ring = trust_clock(ring, now_s)
+            last_jump = None
+
+        if ring != zone.ring and not await self._save(zone, ring, {}):
+            return False
+        zone.clock_offset_s = offset_s
+        zone.clock_jump = last_jump
+        return True
+
     async def _step(self, zone: ZoneKeys, inputs: ZoneInputs) -> None:
         """Compute the next state of the key ring, and store it if it differs."""
         if inputs.policy is None:  # A frozen zone keeps its keys and refreshes its signatures.
             return
         policy = _effective_policy(zone, inputs.policy)
         if policy.enabled and zone.missing:  # Nothing can be published until the keys are restored or abandoned.
+            return
+        needs_first_keys = policy.enabled and not zone.ring.keys
+        if needs_first_keys and not self._may_generate_first_keys(zone, inputs, policy):
             return
 
         ring = zone.ring
@@ -237,6 +309,22 @@ class KeyManager:
         if ring != zone.ring or is_secret_outdated:
             await self._save(zone, ring, new_private_keys)
 
+    def _may_generate_first_keys(self, zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPolicy) -> bool:
+        """Return whether the parent was checked and showed no DS record. If not, say why in `zone`.
+
+        A parent that does not answer is no obstacle, because a private domain has none.
+        """
+        check = self._check_parent(zone, inputs, policy)
+        if check.saw_ds:
+            zone.ds_mismatch = True
+        if zone.ds_mismatch:
+            if inputs.was_signed:  # The keys were lost and given up, but the last signed version still validates.
+                raise KeyUnavailableError("Remove the DS records from the parent zone. The zone then gets new keys.")
+            return False
+        if not check.is_done:
+            zone.signing.error = CHECKING_PARENT
+        return check.is_done
+
     def _advance(self, zone: ZoneKeys, inputs: ZoneInputs) -> KeyRing:
         """Return the ring after the transitions that the name servers and the parent allow."""
         ring, now_s = zone.ring, self._now_s()
@@ -249,7 +337,7 @@ class KeyManager:
         if not is_served and not zone.missing:
             return ring
 
-        parent = self._check_parent(zone, inputs, ring.policy)
+        parent = self._check_parent(zone, inputs, ring.policy).found
         if parent is not None and zone.ds_mismatch:
             standby = zone.secret.standby if zone.secret else None
             if standby is not None and parent.all_refer_to(*standby.select(Role.KSK)):
@@ -268,8 +356,8 @@ class KeyManager:
         # Hold back the first DS record. If one is offered already, stopping its rollovers would not help the child.
         return advanced if ring.offered else ring
 
-    def _check_parent(self, zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPolicy) -> ParentDS | None:
-        """Keep the parent polled, update `zone.ds_mismatch`, and return the DS records if they are known."""
+    def _check_parent(self, zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPolicy) -> ParentCheck:
+        """Keep the parent polled, update `zone.ds_mismatch`, and return the latest result."""
         request = _build_parent_request(zone, inputs, policy)
         previous = zone.parent_check
         if previous is not None and not previous.request.has_same_parent(request):
@@ -278,7 +366,7 @@ class KeyManager:
         parent = zone.parent_check.found
         if parent is not None:
             zone.ds_mismatch = parent.has_records and not parent.any_refers_to(*zone.ring.select(Role.KSK))
-        return parent
+        return zone.parent_check
 
     def _find_undelegated_child(self, domain: str, record_keys: Collection[RecordKey] | None) -> str | None:
         """Return a child zone that resolves only because it shares our servers. The signed zone denies that it exists."""
@@ -294,8 +382,8 @@ class KeyManager:
                 return child
         return None
 
-    async def _save(self, zone: ZoneKeys, ring: KeyRing, new_private_keys: Mapping[str, bytes]) -> None:
-        """Store a ring under a new revision, and use it only if that succeeds."""
+    async def _save(self, zone: ZoneKeys, ring: KeyRing, new_private_keys: Mapping[str, bytes]) -> bool:
+        """Store a ring under a new revision, and use it only if that succeeds. Return whether it did."""
         # Taking the time keeps revisions increasing after the state was lost or restored from a backup.
         ring = replace(ring, revision=max(ring.revision + 1, self._now_s()))
         old = zone.secret
@@ -314,10 +402,11 @@ class KeyManager:
             )
             if zone.ring.revision == 0:
                 raise KeyUnavailableError(zone.problem) from error
-            return  # The existing keys can still refresh signatures.
+            return False  # The existing keys can still refresh signatures.
         secret = KeySecret.parse(stored)
         self._written.record(zone.secret_key, secret.meta.resource_version, secret)
         zone.load(secret, secret.ring or ring)
+        return True
 
 
 def _newest_ring(secret: KeySecret | None, inputs: ZoneInputs) -> KeyRing | None:
@@ -373,8 +462,9 @@ def _was_restored_after_unsigning(ring: KeyRing, inputs: ZoneInputs) -> bool:
 
 def _observe_ttls(ring: KeyRing, rollout: SignedRollout, inputs: ZoneInputs, now_s: int) -> KeyRing:
     zone_ttl = ring.zone_ttl.observe(rollout.zone_ttl_s, now_s)
-    if inputs.published is not None:
-        zone_ttl = replace(zone_ttl, until_s=max(zone_ttl.until_s, inputs.published.unsigned_until_s))
+    unsigned_until_s = inputs.published.unsigned_until_s if inputs.published else 0
+    if unsigned_until_s <= now_s + MAX_CACHE_TTL_S:  # A later time was recorded before the clock went back.
+        zone_ttl = replace(zone_ttl, until_s=max(zone_ttl.until_s, unsigned_until_s))
     return replace(ring, zone_ttl=zone_ttl, dnskey_ttl=ring.dnskey_ttl.observe(rollout.dnskey_ttl_s, now_s))
 
 
@@ -393,7 +483,7 @@ def _build_parent_request(zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPoli
     ds: frozenset[str] | None = frozenset(ds_record(zone.domain, key) for key in ring.offered)
     if policy.enabled and not ring.offered:  # The parent may have the DS record of imported keys, which must stay.
         ds = None
-    has_unsettled_ksk = any(key.state is not KeyState.ACTIVE for key in ring.select(Role.KSK))
+    is_settled = policy.enabled and {key.state for key in ring.select(Role.KSK)} == {KeyState.ACTIVE}
     return ParentRequest(
         ds=ds,
         name_servers=frozenset(server.name for server in inputs.header.name_servers),
@@ -401,6 +491,6 @@ def _build_parent_request(zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPoli
         resolvers=inputs.resolvers,
         endpoints=inputs.endpoints,
         interval_s=policy.parent_check_interval,
-        waiting=has_unsettled_ksk or not policy.enabled,
+        waiting=not is_settled,
         confirmed_absent=not policy.enabled and bool(zone.requested(NO_DS_ANNOTATION)),
     )

@@ -69,11 +69,27 @@ class ParentRequest:
 
 @dataclass(slots=True)
 class ParentCheck:
-    """The latest result of a request. `found` is None unless all servers answered, and `note` is shown in the status."""
+    """The latest result of a request.
+
+    Attributes:
+        is_done: Whether the parent has been checked at all.
+        found: The DS records, or None unless all servers answered.
+        saw_ds: Whether any server returned a DS record or is about to, even if others did not answer.
+        note: Text for the zone's status.
+    """
 
     request: ParentRequest
+    is_done: bool = False
     found: ParentDS | None = None
+    saw_ds: bool = False
     note: str = ""
+
+
+class Incomplete(NamedTuple):
+    """Why the parent's DS set is unknown, and whether one of the servers that did answer has DS records."""
+
+    reason: str
+    has_records: bool = False
 
 
 class DsAnswer(NamedTuple):
@@ -134,11 +150,14 @@ class ParentMonitor:
             parent = None
 
         found = await self.observe(domain, request, _hosted_name_servers(parent, unit))
-        if isinstance(found, str):
+        check.is_done = True
+        check.saw_ds = found.has_records
+        if isinstance(found, Incomplete):
             check.found = None
-            note += f" {found} Check resolvers or dnssec.parentServers in the ZoneClass."
+            note += f" {found.reason} Check resolvers or dnssec.parentServers in the ZoneClass."
         elif _is_ds_on_its_way(parent, found):
             check.found = None
+            check.saw_ds = True
         else:
             check.found = found
         check.note = note.strip()
@@ -148,7 +167,7 @@ class ParentMonitor:
             return Requeue(request.interval_s)
         return Requeue(request.interval_s * STEADY_FACTOR)
 
-    async def observe(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> ParentDS | str:
+    async def observe(self, domain: str, request: ParentRequest, own_names: Collection[str]) -> ParentDS | Incomplete:
         """Query the parent's servers, or return why that failed. `own_names` are the name servers of a hosted parent."""
         started_s = self._context.wall_clock().timestamp()
         servers = await self._find_servers(domain, request, own_names)
@@ -158,9 +177,9 @@ class ParentMonitor:
             return ParentDS(domain, frozenset({frozenset()}), 0, started_s)
         for server in servers.required:
             if answers.keys().isdisjoint(server.addresses):
-                return f"The parent's name server {server.name} gave no authoritative answer."
+                return Incomplete(f"The parent's name server {server.name} gave no authoritative answer.", has_records)
         if not answers:
-            return "Cannot find the parent's name servers."
+            return Incomplete("Cannot find the parent's name servers.")
         ds_sets = frozenset(answer.records for answer in answers.values())
         return ParentDS(domain, ds_sets, max(answer.ttl_s for answer in answers.values()), started_s)
 

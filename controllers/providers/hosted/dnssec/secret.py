@@ -56,14 +56,14 @@ class KeySecret:
 def merge_keys(live: Mapping[str, str], saved: Mapping[str, str]) -> dict[str, str]:
     """Add the base64 data of a saved Secret to that of a live one.
 
-    Private keys are repaired, but a valid state is never rolled back.
+    Private keys are repaired, but a valid state with keys is never rolled back.
     """
     data = dict(live)
     data.update((entry, text) for entry, text in saved.items() if entry.endswith(".pem"))
     if STATE_ENTRY not in saved:
         return data
     live_ring = parse_ring(b64decode(live.get(STATE_ENTRY) or ""))
-    if live_ring is None:
+    if live_ring is None or not live_ring.keys:
         data[STATE_ENTRY] = saved[STATE_ENTRY]
     elif live_ring.accepts_standby:
         data[STANDBY_ENTRY] = saved[STATE_ENTRY]

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from dns.dnssecalgs.base import GenericPrivateKey
 
 from controllers.providers.hosted.dnssec.denial import NSEC3_PARAMETERS, Nsec3Chain, NsecChain
-from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record
+from controllers.providers.hosted.dnssec.keys import ClockMargin, Key, KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.rrsig import Rdatas, Records, SignatureFields, SigningKey, Validity
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.snapshot import DerivedEntries, RecordKey, SnapshotEntries, changed_keys
@@ -48,6 +48,7 @@ class SigningConfig:
     zsks: tuple[SigningKey, ...]
     apex: Mapping[int, Rdatas]
     validity_s: int
+    clock_margin: ClockMargin
 
     @classmethod
     def build(cls, domain: str, ring: KeyRing, private: Mapping[str, GenericPrivateKey]) -> SigningConfig:
@@ -61,21 +62,27 @@ class SigningConfig:
             zsks=tuple(map(signing_key, ring.select(Role.ZSK, KeyState.ACTIVE))),
             apex=_apex_rdatas(domain, ring),
             validity_s=ring.policy.signature_validity,
+            clock_margin=ring.clock_margin,
         )
 
     def new_validity(self, now_s: int) -> Validity:
         """Return the longest period for a signature that is made now."""
-        return Validity(now_s - CLOCK_SKEW_S, now_s + self.validity_s)
+        inception_s = now_s - self.clock_margin.past_s - CLOCK_SKEW_S
+        expiration_s = now_s + self.clock_margin.future_s + self.validity_s
+        return Validity(max(inception_s, 0), expiration_s)  # A host without a hardware clock starts in 1970.
 
     def refresh_s(self, expiration_s: int) -> int:
         """Return the Unix time at which to replace a signature. The remaining half covers an outage of the manager."""
-        return expiration_s - self.validity_s // 2
+        return expiration_s - self.clock_margin.future_s - self.validity_s // 2
 
     def can_keep(self, signature: SignatureFields, now_s: int) -> bool:
         """Return whether the period of an existing signature is still suitable."""
+        earliest_possible_s = now_s - self.clock_margin.past_s
+        if signature.inception_s > earliest_possible_s:  # It was made while the clock was ahead.
+            return False
         if now_s >= self.refresh_s(signature.expiration_s):
             return False
-        # A longer signature was made before signatureValidity was lowered.
+        # A longer signature was made before signatureValidity was lowered, or with a margin that has ended.
         return signature.expiration_s <= self.new_validity(now_s).expiration_s + CLOCK_SKEW_S
 
 
@@ -149,6 +156,7 @@ class ZoneSigner:
         self._nodes: dict[str, dict[int, Records]] = {}
         self._signatures = _SignatureStore()
         self._ttl_counts: Counter[int] = Counter()
+        self._updated_s = 0
 
         # The work of the update in progress. None deletes an entry.
         self._changed_types: defaultdict[str, set[int]] = defaultdict(set)
@@ -188,7 +196,7 @@ class ZoneSigner:
 
     async def sign(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Call `update`, in a thread if it may take long."""
-        is_small_edit = now_s < self.refresh_s and len(changed_keys(self._unsigned, entries)) <= MAX_INLINE_CHANGES
+        is_small_edit = self._updated_s <= now_s < self.refresh_s and len(changed_keys(self._unsigned, entries)) <= MAX_INLINE_CHANGES
         if is_small_edit:
             return self.update(entries, now_s)
         return await asyncio.to_thread(self.update, entries, now_s)
@@ -203,6 +211,7 @@ class ZoneSigner:
         previous = {(each.owner, each.rdtype): Records(each.ttl_s, each.rdatas) for each in self._previous}
         for name in self._names_to_refresh(now_s).union(self._changed_types):
             self._sign_name(name, self._signatures_of_unchanged_rrsets(name, previous), now_s)
+        self._updated_s = now_s
         return self._finish_update()
 
     def _load_header_and_keys(self) -> None:
@@ -240,6 +249,8 @@ class ZoneSigner:
             self._set_generated_rrset(name, self._chain.rdtype, records)
 
     def _names_to_refresh(self, now_s: int) -> set[str]:
+        if now_s < self._updated_s:  # The clock went back, so any signature may not be valid yet.
+            return set(self._nodes)
         due: set[str] = set()
         for expiration_s, names in self._signatures.names_by_expiration.items():
             if now_s >= self.config.refresh_s(expiration_s):
@@ -248,6 +259,9 @@ class ZoneSigner:
 
     def _signatures_of_unchanged_rrsets(self, name: str, previous: _PreviousZone) -> list[bytes]:
         if previous:
+            # The SOA's signature is renewed only with a new snapshot, so something must change after a clock jump.
+            if name == APEX and self.config.clock_margin.until_s is not None:
+                return []
             owner = self._wire_name(name)
             signatures = previous.get((owner, RRSIG), Records(0, ())).rdatas
             node = self._nodes.get(name, {})

@@ -51,6 +51,9 @@ class DnssecStatus(Model):
     next_action: Annotated[str, Field(description="What the operator or the controller does next.")]
     next_action_time: Annotated[str | None, Field(description="Earliest time of that action (RFC 3339).")] = None
     signatures_expire: Annotated[str | None, Field(description="When the first signature expires (RFC 3339).")] = None
+    clock_warning: Annotated[
+        str | None, Field(description="Describes a jump of the manager's clock for a day, or until it is reversed.")
+    ] = None
     secret: Annotated[str, Field(description="Namespace and name of the Secret that holds the keys.")]
 
 

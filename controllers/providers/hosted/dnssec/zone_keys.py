@@ -8,6 +8,7 @@ from typing import Final
 from dns.dnssecalgs.base import GenericPrivateKey
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.providers.hosted.dnssec.clock import ClockJump
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record, load_private_key
 from controllers.providers.hosted.dnssec.parent import ParentCheck
 from controllers.providers.hosted.dnssec.secret import ABANDON_ANNOTATION, NO_DS_ANNOTATION, KeySecret
@@ -18,6 +19,10 @@ from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, Des
 from kube.objects import ObjectKey
 
 RESERVED: Final = "type: the apex DNSKEY, CDS and CDNSKEY records of a signed zone are generated; delete this RecordSet"
+
+CHECKING_PARENT: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Checking that the parent zone has no DS record before generating keys."
+)
 
 
 def _reserved_name(item: DesiredRecordSet) -> str | None:
@@ -35,6 +40,8 @@ class ZoneKeys:
         signing: The instructions for the publisher.
         problem: Something that needs the operator's attention but does not prevent signing.
         ds_mismatch: Whether the parent's last complete answer had DS records, but none for these keys.
+        clock_offset_s: The clock's offset when the ring was last checked for jumps, or None before the first time.
+        clock_jump: The last jump of the clock, unless it has been reversed.
     """
 
     key: ObjectKey
@@ -47,6 +54,8 @@ class ZoneKeys:
     parent_check: ParentCheck | None = None
     problem: str = ""
     ds_mismatch: bool = False
+    clock_offset_s: float | None = None
+    clock_jump: ClockJump | None = None
     _reserved: NameCache = field(default_factory=lambda: NameCache(_reserved_name))
 
     def load(self, secret: KeySecret | None, ring: KeyRing) -> None:
@@ -85,9 +94,17 @@ class ZoneKeys:
         """The Zone's Programmed condition if the zone cannot be signed or validated."""
         if self.signing.error is not None:
             return self.signing.error
-        if self.ds_mismatch:
-            return condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, self._describe_ds_mismatch())
-        return None
+        if not self.ds_mismatch:
+            return None
+        message = self._describe_ds_mismatch() if self.ring.keys else self._describe_foreign_ds()
+        return condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message)
+
+    def _describe_foreign_ds(self) -> str:
+        return (
+            f"The parent has DS records for {self.domain}, but their keys are not here, so no keys were generated and "
+            "the zone is unsigned. Run `dns-api dnssec import` or `dns-api restore` to add those keys, or remove the DS "
+            f"records. To sign with new keys in spite of them, run `dns-api dnssec generate {self.key}`."
+        )
 
     def _describe_ds_mismatch(self) -> str:
         offered = " and ".join(f"`{ds_record(self.domain, key)}`" for key in self.ring.offered)
@@ -101,6 +118,8 @@ class ZoneKeys:
     def next_action(self) -> NextAction | None:
         """Return the phase and the next action, or None if the zone is unsigned and nothing is wrong."""
         failure = self.failure
+        if failure is CHECKING_PARENT:
+            return NextAction(Phase.SIGNING, CHECKING_PARENT.message)
         problem = failure.message if failure else self.problem
         if not problem:
             return next_action(self.ring, self._parent_note()) if self.ring.keys else None

@@ -301,6 +301,7 @@ def setup_zone_unit_controller(
     watches.watch(probed, lambda zone: (zone,), controller)
     watches.watch(dnssec.parents.checked, lambda zone: (zone,), controller)
     watches.watch(context.informers.zone_units, dnssec.parents.zones_for_parent, dnssec.parents.controller)
+    watches.watch(dnssec.clock.jumped, dnssec.zones_for_clock_jump, controller)
     watches.watch(dnssec.secrets, dnssec.zones_for_secret, controller)
     live: tuple[Server, ...] = ()
 
