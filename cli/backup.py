@@ -129,7 +129,9 @@ def dnssec_status(zone: Mapping[str, Any]) -> Object:
 async def _read_dnssec_keys(client: Client, zones: Iterable[Object]) -> dict[ObjectKey, Object]:
     """List the key Secrets, including imported ones and those of deleted Zones."""
     required = {
-        ObjectKey(*each["secret"].split("/")) for each in map(dnssec_status, zones) if "/" in each.get("secret", "")
+        ObjectKey(*each["secret"].split("/"))
+        for each in map(dnssec_status, zones)
+        if each.get("keys") and "/" in each["secret"]
     }
     found = {}
     for namespace in sorted({key.namespace for key in required}) or [DNSSEC_NAMESPACE]:

@@ -272,7 +272,9 @@ async def _store_first_keys(client: Client, secret: ObjectKey, ring: KeyRing, pe
 
 
 def export_command(
-    zone: Annotated[str, typer.Argument(metavar="ZONE", help="Name or domain of the Zone. Give the domain of a deleted one.")],
+    zone: Annotated[
+        str, typer.Argument(metavar="ZONE", help="Name or domain of the Zone. Give the domain of a deleted one.")
+    ],
     directory: Annotated[Path, typer.Option("--dir", metavar="DIR", help="Directory for the files.")] = Path(),
     key_namespace: KeyNamespaceOption = DNSSEC_NAMESPACE,
     *,
@@ -289,7 +291,9 @@ def export_command(
         try:
             secret = KeySecret.parse(await client.get(SECRETS, **key._asdict()))
         except NotFound:
-            raise CommandError(f"{domain} has no keys: Secret {key} does not exist; check --namespace and --key-namespace") from None
+            raise CommandError(
+                f"{domain} has no keys: Secret {key} does not exist; check --namespace and --key-namespace"
+            ) from None
         for path in _write_new_files(directory, _format_keys(domain, secret)):
             typer.echo(path)
         return 0
@@ -320,7 +324,9 @@ def _format_keys(domain: str, secret: KeySecret) -> dict[str, str]:
     for key in (*ring.select(Role.ZSK), *ring.select(Role.KSK)):
         private = load_private_key(key, secret.data.get(key.entry, b""))
         if private is None:
-            raise CommandError(f"Secret {secret.meta.key} has no usable private key for {key.id}; restore it from a backup")
+            raise CommandError(
+                f"Secret {secret.meta.key} has no usable private key for {key.id}; restore it from a backup"
+            )
         files |= format_key_files(domain, key, private, int(time.time()))
     if any(key.is_in_transition for key in ring.keys):
         typer.echo("warning: keys are being introduced or removed; export them again in the phase Secure", err=True)

@@ -272,7 +272,11 @@ async def check_lease(client: Client, namespace: str) -> Finding:
         return failed(*labels, "the Lease has no holder", remedy)
     age = datetime.now(UTC) - datetime.fromisoformat(renewed)
     if age > timedelta(seconds=spec.get("leaseDurationSeconds", 0) + MAX_CLOCK_SKEW_S):
+        remedy += "; if it is running, compare its clock with this machine's"
         return failed(*labels, f"{holder} has not renewed the Lease for {age.total_seconds():.0f}s", remedy)
+    if -age > timedelta(seconds=MAX_CLOCK_SKEW_S):
+        problem = f"the clock of {holder} is {-age.total_seconds():.0f}s ahead of this machine's"
+        return failed(*labels, problem, "correct the wrong clock; DNSSEC signatures depend on the manager's")
     return ok(*labels, f"{holder} is the leader")
 
 

@@ -128,6 +128,8 @@ def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
             f"signatures are valid only until {expiry}",
             "check the manager and dnssec.signatureValidity",
         )
+    if jump := status.get("clockWarning"):
+        return warning("dnssec", name, jump, "check that the manager's clock is right now")
     if phase in ("WaitingForDS", "Disabling"):
         return warning("dnssec", name, "waiting for the parent zone", status["nextAction"])
     return ok("dnssec", name, f"{phase}; signatures are valid until {expiry}")

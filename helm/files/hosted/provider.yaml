@@ -284,6 +284,9 @@ spec:
                   signaturesExpire:
                     type: string
                     description: When the first signature expires (RFC 3339).
+                  clockWarning:
+                    type: string
+                    description: Describes a jump of the manager's clock for a day, or until it is reversed.
                   secret:
                     type: string
                     description: Namespace and name of the Secret that holds the keys.

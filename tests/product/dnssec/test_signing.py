@@ -85,10 +85,17 @@ async def test_parent_ds_selects_keys_that_were_imported_late(
     assert (await run_cli(product, "record", "add", child.domain, "DS", ds, "-n", harness.namespace)).code == 0
     for manifest in (signed_class(child), zone(child.domain)):
         await child.apply(manifest)
+    assert not (await until_phase(child, "Error"))["keys"]
+    assert (await run_cli(product, "dnssec", "generate", ZONE, "-n", child.namespace)).code == 0
     await until_status(child, lambda status: "match no key" in status.get("nextAction", ""))
     assert (await run_cli(product, "dnssec", "reset", ZONE, "-n", child.namespace)).code == 1
     assert (await run_cli(product, "dnssec", "import", tmp_path / "K.key", "-n", child.namespace)).code == 0
     assert (await until_phase(child, "Secure"))["ds"] == [ds]
+    export = ("dnssec", "export", ZONE, "-n", child.namespace, "--dir", tmp_path / "out")
+    assert [(await run_cli(product, *export)).code for _ in range(2)] == [0, 1]
+    (private,) = (tmp_path / "out").glob("*.private")
+    assert private.stat().st_mode & 0o777 == 0o600
+    assert ds_record(child.domain, read_bind_key(str(private.with_suffix("")))[1]) == ds
     validate(child)
 
 

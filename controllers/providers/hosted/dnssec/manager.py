@@ -18,7 +18,13 @@ import structlog
 from controllers.api.condition import Reason, condition_false
 from controllers.api.group import SECRETS
 from controllers.api.zone_unit import ZoneUnit
-from controllers.providers.hosted.dnssec.clock import ClockJump, ClockWatcher, apply_jump, jump_across_restart, trust_clock
+from controllers.providers.hosted.dnssec.clock import (
+    ClockJump,
+    ClockWatcher,
+    apply_jump,
+    jump_across_restart,
+    trust_clock,
+)
 from controllers.providers.hosted.dnssec.inputs import SignedRollout, ZoneInputs, gather_inputs, reported_keys
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest

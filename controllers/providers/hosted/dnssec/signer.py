@@ -196,7 +196,10 @@ class ZoneSigner:
 
     async def sign(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Call `update`, in a thread if it may take long."""
-        is_small_edit = self._updated_s <= now_s < self.refresh_s and len(changed_keys(self._unsigned, entries)) <= MAX_INLINE_CHANGES
+        is_small_edit = (
+            self._updated_s <= now_s < self.refresh_s
+            and len(changed_keys(self._unsigned, entries)) <= MAX_INLINE_CHANGES
+        )
         if is_small_edit:
             return self.update(entries, now_s)
         return await asyncio.to_thread(self.update, entries, now_s)

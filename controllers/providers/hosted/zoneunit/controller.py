@@ -149,7 +149,7 @@ class ZoneUnitReconciler:
         if keys is None:
             return inf
         left_s = manifest.time_s(EXPIRATION_ANNOTATION) - self._context.wall_clock().timestamp()
-        due_s = left_s - keys.ring.policy.signature_validity // 2
+        due_s = left_s - keys.ring.policy.signature_validity // 2 - keys.ring.clock_margin.future_s
         state = self._caches.setdefault(key, ZoneCache())
         has_current_keys = keys.signing.revision_in(state.history) is not None
         if has_current_keys and due_s > 0:

@@ -13,7 +13,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from controllers.api.group import ZONE_UNITS
-from controllers.providers.hosted.dnssec.parent import ParentMonitor
+from controllers.providers.hosted.dnssec.parent import Incomplete, ParentMonitor
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter, ManifestPlan
@@ -24,7 +24,7 @@ from tests.controllers.providers.hosted.harness import PARAMETERS, SYSTEM, TEAM,
 @pytest.fixture
 async def env(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Harness]:
     """A harness with the signed zone `z`."""
-    monkeypatch.setattr(ParentMonitor, "observe", AsyncMock(return_value="No answer."))
+    monkeypatch.setattr(ParentMonitor, "observe", AsyncMock(return_value=Incomplete("No answer.")))
     harness = Harness(tmp_path)
     harness.config = replace(harness.config, dnssec_namespace=SYSTEM)
     async with harness:

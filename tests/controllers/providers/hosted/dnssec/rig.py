@@ -157,6 +157,8 @@ class Rig:
             self.inputs = replace(self.inputs, rollout=None)
         elif zone and config:
             published = replace(published or PublishedZone(True), is_signed=True, ring=parse_ring(zone.signing.state))
+            expiration_s = config.new_validity(self.now_s).expiration_s
+            published = replace(published, first_expiration_s=expiration_s, soa_expiration_s=expiration_s)
             rollout = SignedRollout(config, ZONE_TTL_S, DNSKEY_TTL_S, self.is_served)
             self.inputs = replace(self.inputs, published=published, rollout=rollout)
         else:
@@ -169,7 +171,7 @@ class Rig:
     async def run(self, seconds: int = 11) -> str:
         """Let time pass, and reconcile until nothing changes. Return the phase and the states of the keys."""
         self.elapsed_s += seconds
-        for _ in range(5):
+        for _ in range(6):
             await self.reconcile()
             await self.manager.parents.check(self.inputs.key)
         states = ", ".join(f"{key['role']} {key['state']}" for key in self.status.get("keys", ()))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from base64 import b64decode
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -14,8 +15,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from controllers.api.group import WRITE_IN_PROGRESS, ZONE_CLASSES, ZONE_UNITS
-from controllers.providers.hosted.dnssec.parent import ParentMonitor
+from controllers.providers.hosted.dnssec.parent import Incomplete, ParentMonitor
 from controllers.providers.hosted.dnssec.rollover import ParentDS
+from controllers.providers.hosted.dnssec.rrsig import SignatureFields
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.runtime.metrics import SIGNATURE_EXPIRY
@@ -26,7 +28,7 @@ SIGNED = {"enabled": True, "propagationDelay": 0}
 
 @pytest.fixture
 def parent(monkeypatch: pytest.MonkeyPatch) -> AsyncMock:
-    monkeypatch.setattr(ParentMonitor, "observe", observe := AsyncMock(return_value="No answer."))
+    monkeypatch.setattr(ParentMonitor, "observe", observe := AsyncMock(return_value=Incomplete("No answer.")))
     return observe
 
 
@@ -63,6 +65,33 @@ async def restart(env: Harness, days: int) -> None:
     await env.stop("manager")
     env.clock_offset += timedelta(days=days)
     await env.start_manager()
+
+
+async def skip_wait(env: Harness) -> None:
+    """Restart just after the current waiting period ends. A longer absence would start it again."""
+    status = await until_status(env, lambda status: status.get("nextActionTime"))
+    await env.stop("manager")
+    env.clock_offset = timedelta(seconds=datetime.fromisoformat(status["nextActionTime"]).timestamp() + 1 - time.time())
+    await env.start_manager()
+
+
+async def test_signatures_are_valid_by_both_times_after_the_clock_jumps(env: Harness) -> None:
+    async def covers(days: int) -> bool:
+        spec = (await env.hosted("z") or {})["spec"]
+        wire = [text for each in spec["recordSets"] if each["type"] == "RRSIG" for text in each["wire"]]
+        fields = [SignatureFields.parse(b64decode(text)) for text in (*wire, *spec["soaSignatures"])]
+        return all(each.inception_s <= time.time() + days * DAY_S < each.expiration_s for each in fields)
+
+    await sign(env)
+    env.clock_offset = timedelta(days=40)
+    await env.wait_until_async(partial(covers, 40))
+    assert await covers(0)
+    await until_status(env, lambda status: "ahead by 40 days" in status.get("clockWarning", ""))
+    await restart(env, days=-85)
+    await env.edit("z", [item("www"), item("new")])
+    await env.wait_until(lambda: env.is_programmed("z", "new"))
+    assert await covers(-45)
+    assert await covers(0)
 
 
 @pytest.mark.parametrize(
@@ -132,7 +161,7 @@ async def test_keys_from_before_a_scheduled_rollover_are_reported(env: Harness, 
         await env.start_manager()
 
     await sign(env)
-    await restart(env, days=1)
+    await skip_wait(env)
     (ds,) = (await until_status(env, lambda status: status.get("ds")))["ds"]
     await set_parent(ds, days=0)
     await until_status(env, lambda status: status["phase"] == "Secure")
@@ -158,7 +187,7 @@ async def test_mismatch_is_forgotten_when_another_parent_is_configured(
 ) -> None:
     public = ParentDS("example.test", frozenset({frozenset({f"1 13 2 {'0' * 64}"})}), 1, 0)
     parent.side_effect = lambda _domain, request, _names: (
-        "No answer." if request.servers or request.resolvers else public
+        Incomplete("No answer.") if request.servers or request.resolvers else public
     )
     await env.zone_class(parameters=PARAMETERS | {"dnssec": SIGNED})
     await env.unit("z", [item("www")])

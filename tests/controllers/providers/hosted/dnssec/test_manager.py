@@ -21,11 +21,13 @@ from controllers.providers.hosted.dnssec.secret import (
     STATE_ENTRY,
     build_secret,
     merge_keys,
+    secret_name,
 )
 from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
 from controllers.providers.hosted.zoneunit.snapshot import RecordKey
 from controllers.runtime.metrics import DNSSEC_ERROR
 from kube.errors import Conflict, Forbidden
+from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items
 from tests.controllers.providers.hosted.dnssec.rig import (
     DNSKEY_TTL_S,
@@ -323,6 +325,7 @@ async def test_nsec3_needs_room_for_the_hash(rig: Rig, chars: int, nsec3: bool, 
 
 async def test_zone_that_is_recreated_with_another_domain_gets_its_own_secret(secure: Rig) -> None:
     saved = deepcopy(secure.api.secrets[SECRET])
+    secure.status = {}
     secure.inputs = replace(secure.inputs, domain="other.test", published=None, rollout=None, reports_keys=False)
     secure.ds = []
     assert await secure.run() == SIGNING
@@ -383,3 +386,67 @@ async def test_key_records_are_reserved_only_at_the_apex(secure: Rig) -> None:
     checked = secure.zone.reject_reserved((colliding, harmless))
     assert [bool(each.error) for each in checked[0]] == [True, False]
     assert checked[1] is harmless
+
+
+async def test_first_keys_wait_for_the_parent_to_have_no_ds(rig: Rig) -> None:
+    rig.ds = [FOREIGN_DS]
+    await rig.reconcile()
+    assert (rig.reason, rig.status["phase"], rig.inputs.published) == ("ProviderChangePending", "Signing", None)
+    for rig.ds in ([FOREIGN_DS], None):
+        assert await rig.run() == "Error: "
+        assert (rig.reason, rig.api.secrets) == ("ExternalResourceMismatch", {})
+        assert f"dnssec generate {KEY}" in rig.action
+        assert rig.inputs.published == PublishedZone(is_signed=False)
+    rig.ds = []
+    assert await rig.run() == SIGNING
+
+
+async def test_first_keys_do_not_need_a_parent_that_answers(rig: Rig) -> None:
+    rig.ds = None
+    assert await rig.run() == SIGNING
+
+
+async def test_abandoned_zone_without_a_state_stays_signed_while_it_has_a_ds(secure: Rig) -> None:
+    secure.api.secrets.clear()
+    secure.inputs = replace(secure.inputs, published=PublishedZone(is_signed=True))
+    secure.annotate(ABANDON_ANNOTATION, secure.ids)
+    assert await secure.run() == BROKEN
+    assert secure.inputs.published == PublishedZone(is_signed=True)
+
+
+def move_to_other_namespace(rig: Rig, *, moved_from: str | None) -> None:
+    rig.status = {}
+    successor = zone_unit(DOMAIN, namespace="other")
+    rig.units.units = [successor]
+    rig.inputs = replace(rig.inputs, key=successor.key, moved_from=moved_from, published=None, reports_keys=False)
+    rig.restart()
+
+
+@pytest.mark.parametrize("has_stale_keys", [False, True])
+async def test_keys_move_to_another_namespace_with_consent(secure: Rig, has_stale_keys: bool) -> None:
+    ids = secure.ids
+    if has_stale_keys:
+        ring, pems = add_keys(KeyRing((), revision=2 * START_S), (), START_S)
+        target = ObjectKey(SECRET.namespace, secret_name("other", DOMAIN))
+        secure.api.secrets[target] = build_secret(target, ring, pems)
+    move_to_other_namespace(secure, moved_from=KEY.namespace)
+    writes = secure.api.writes
+    assert await secure.run() == SECURE
+    assert secure.api.writes == writes + 1
+    del secure.api.secrets[SECRET]
+    secure.restart()
+    assert await secure.run() == SECURE
+    assert secure.ids == ids
+
+
+async def test_another_namespace_gets_no_keys_without_consent(secure: Rig) -> None:
+    move_to_other_namespace(secure, moved_from=None)
+    assert await secure.run() == "Error: "
+    assert list(secure.api.secrets) == [SECRET]
+
+
+async def test_unused_keys_stay_behind_in_a_move(rig: Rig) -> None:
+    rig.api.secrets[SECRET], ds = imported_secret()
+    move_to_other_namespace(rig, moved_from=KEY.namespace)
+    rig.ds = [ds]
+    assert await rig.run() == "Error: "

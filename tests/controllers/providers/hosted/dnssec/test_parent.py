@@ -13,7 +13,7 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.delegation import DelegationResolver
 from controllers.probe.round import Server
-from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest, parse_ds
+from controllers.providers.hosted.dnssec.parent import Incomplete, ParentCheck, ParentMonitor, ParentRequest, parse_ds
 from kube.errors import Forbidden
 from kube.informer import Change
 from tests.controllers.providers.hosted.dnssec.rig import FOREIGN_DS, FakeApi, FakeUnits, zone_unit
@@ -44,7 +44,7 @@ async def test_silent_servers(
         frozenset(), frozenset(), (), (), (Server("pod", (OWN,)),), 1, waiting=True, confirmed_absent=confirmed
     )
     found = await ParentMonitor(Mock(), network, Mock()).observe("z.test", request, ["own.test"])
-    assert (not isinstance(found, str) and not any(found.answers)) == absent
+    assert (not isinstance(found, Incomplete) and not any(found.answers)) == absent
 
 
 @pytest.mark.parametrize(
@@ -185,3 +185,9 @@ async def test_only_changed_delegations_trigger_a_check(parents: Parents) -> Non
     empty, delegating = zone_unit("test", item("z")), zone_unit("test", delegation("own.test"))
     for old, new, expected in ((empty, delegating, [CHILD.key]), (delegating, delegating, []), (None, empty, [])):
         assert list(parents.monitor.zones_for_parent(Change(new.key, old, new))) == expected
+
+
+async def test_ds_record_is_noticed_although_another_server_is_silent(parents: Parents) -> None:
+    parents.public.return_value = "", (Server("public.test", (PUBLIC,)), Server("silent.test", ()))
+    check = await parents.check()
+    assert (check.found, check.saw_ds) == (None, True)

@@ -1,0 +1,30 @@
+"""Key files in BIND format."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from cli.dnssec import read_bind_key
+from controllers.providers.hosted.dnssec.bind import format_key_files
+from controllers.providers.hosted.dnssec.keys import Role, generate_key, load_private_key
+
+
+@pytest.mark.parametrize("algorithm", [8, 13, 14, 15, 16])
+def test_exported_key_is_read_back_and_signs_with_bind(algorithm: int, tmp_path: Path) -> None:
+    key, pem = generate_key(Role.KSK, algorithm, 0, ())
+    private = load_private_key(key, pem)
+    assert private is not None
+    for name, text in format_key_files("z.test", key, private, 0).items():
+        (tmp_path / name).write_text(text)
+    stem = f"Kz.test.+{algorithm:03}+{key.tag:05}"
+    domain, imported, imported_pem = read_bind_key(str(tmp_path / stem))
+    assert (domain, imported.dnskey, imported_pem) == ("z.test", key.dnskey, pem)
+    if shutil.which("dnssec-signzone"):
+        (tmp_path / "z.test").write_text(
+            f"$TTL 60\n@ SOA ns.test. ns.test. 1 1 1 1 1\n@ NS ns.test.\n$INCLUDE {stem}.key\n"
+        )
+        subprocess.run(["dnssec-signzone", "-z", "z.test", stem], cwd=tmp_path, check=True, capture_output=True)
