@@ -164,7 +164,8 @@ class UpdateGateway:
             for record in update.records:
                 view.authorize(key, record.name or "", record.rdtype)
             for record in update.prerequisites:
-                if record.name and not view.is_hosted:  # A cloud zone can be private, and prerequisites would probe it.
+                # A cloud zone can be private, and prerequisites would probe it.
+                if record.name is not None and not view.is_hosted:
                     view.require_grant(record.name, record.rdtype)
             self._reconciler.submit(update)
             if rejection := await asyncio.shield(update.result):

@@ -9,6 +9,7 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import dns.message
+import dns.rrset
 import dns.tsig
 import dns.update
 import pytest
@@ -19,14 +20,18 @@ from dns.rdatatype import RdataType
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, parse_update_key
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit
+from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.apps.update.keys import KeyStore
-from controllers.apps.update.message import RejectedError
+from controllers.apps.update.message import RejectedError, Request
+from controllers.apps.update.plan import Content
 from controllers.apps.update.publication import Progress, find_progress
+from controllers.apps.update.replay import Signature
 from controllers.apps.update.view import Scope, UpdateContext, ZoneView, dynamic_scopes, object_name
+from controllers.apps.update.writer import PendingError, Transaction
 from controllers.core.declaration.grant import evaluate_grants, has_grant
 from controllers.core.zoneunit.compose import compose
-from kube.informer import Indexer, ObjectVersion
+from kube.informer import Change, Indexer, ObjectVersion
 from kube.objects import ObjectMeta
 from tests.controllers.core import build
 
@@ -74,10 +79,16 @@ class Gateway:
         put(self.context.zone_units, unit_of(dynamic(), build.record_set("static", "static")))
         self.use_key("team")
 
-    def use_key(self, namespace: str, *names: str) -> None:
-        spec = {"zoneRef": build.ZONE._asdict(), "secretRef": {"name": "key"}, "names": names or ["*"], "types": ["*"]}
+    def use_key(self, namespace: str, *names: str, types: str = "*") -> None:
+        spec = {
+            "zoneRef": build.ZONE._asdict(),
+            "secretRef": {"name": "key"},
+            "names": names or ["*"],
+            "types": [types],
+        }
         self._stored_key = {"metadata": build.meta(namespace, "key"), "spec": spec}
-        put(self.gateway._keys.informer._store, parse_update_key(self._stored_key))
+        self.update_key = parse_update_key(self._stored_key)
+        put(self.gateway._keys.informer._store, self.update_key)
         self.key = dns.tsig.Key(f"key.{namespace}", SECRET)
 
     async def _get(self, ref: object, **_: object) -> dict[str, Any]:
@@ -90,6 +101,19 @@ class Gateway:
         query = dns.message.make_query(f"{name}.example.com".removeprefix("@."), kind, rdclass, use_edns=0)
         query.use_tsig(self.key)
         return (await self.send(query.to_wire()))[0]
+
+    def probe(self, name: str) -> bytes:
+        """Return a signed update that only requires a name to exist."""
+        update = dns.update.UpdateMessage("example.com", keyring=self.key)
+        update.present(name)
+        return update.to_wire()
+
+    def reconciler(self) -> UpdateReconciler:
+        """Return a reconciler without watches."""
+        context = replace(self.context, record_sets=Mock(by_index=self.context.record_sets.by_index))
+        return UpdateReconciler(
+            replace(context, zone_units=Mock(by_index=context.zone_units.by_index)), self.gateway._keys
+        )
 
     def view(self, namespace: str = "team") -> ZoneView:
         return ZoneView(self.context, Scope(namespace, build.ZONE))
@@ -133,10 +157,10 @@ async def test_other_names_classes_and_namespaces_are_not_readable(gateway: Gate
 @pytest.mark.parametrize(("name", "rcode"), [("app", Rcode.NOERROR), ("static", Rcode.REFUSED)])
 async def test_prerequisites_cannot_probe_a_cloud_zone(gateway: Gateway, name: str, rcode: Rcode) -> None:
     gateway.use_key("tenant")
-    update = dns.update.UpdateMessage("example.com", keyring=gateway.key)
-    update.present(name)
-    (reply,) = await gateway.send(update.to_wire())
+    (reply,) = await gateway.send(gateway.probe(name))
     assert (reply.rcode(), reply.flags & AA) == (rcode, 0)
+    put(gateway.context.zones, build.zone(allowedRecordSets=[GRANT]))  # Anyone can query a hosted zone.
+    assert (await gateway.send(gateway.probe(name)))[0].rcode() == Rcode.NOERROR
 
 
 async def test_malformed_packets(gateway: Gateway) -> None:
@@ -218,3 +242,98 @@ async def test_progress_of_a_deletion_and_of_a_rejected_record_set(gateway: Gate
     put(gateway.context.record_sets, replace(dynamic(), status=status))
     with pytest.raises(RejectedError, match="RecordSetConflict"):
         find_progress(gateway.view(), [WWW])
+
+
+async def test_transfer_omits_other_types_and_aliases_and_a_referral_is_not_authoritative(gateway: Gateway) -> None:
+    delegation = build.record_set("sub", "sub", type="NS", ns={"nameServers": ["ns.test"]})
+    put(gateway.context.zone_units, unit_of(build.record_set("alias", "alias"), delegation, a=None))
+    assert "alias" not in {each.name.to_text().split(".")[0] for each in gateway.view().visible(gateway.update_key)}
+    assert not (await gateway.query("sub", "NS")).flags & AA
+    gateway.use_key("team", types="TXT")
+    assert [each.rdtype.name for each in gateway.view().visible(gateway.update_key)] == ["NS"]
+
+
+@pytest.mark.parametrize(
+    ("section", "rdclass", "kind"), [("answer", "ANY", "TSIG"), ("answer", "IN", "OPT"), ("additional", "IN", "A")]
+)
+def test_only_additional_opt_and_tsig_records_are_special(section: str, rdclass: str, kind: str) -> None:
+    message = dns.message.make_query("example.com", "SOA")
+    getattr(message, section).append(dns.rrset.from_text_list("x.", 0, rdclass, kind, []))
+    request = Request(message.to_wire())
+    assert (request.tsig, request.edns_version) == (None, -1)
+
+
+async def test_only_some_rejections_are_logged_and_an_unverified_one_is_not_signed(gateway: Gateway) -> None:
+    log = gateway.gateway._log = Mock()
+    await gateway.send(dns.message.make_query("example.com", "A").to_wire())
+    assert log.warning.call_count == 0
+    gateway.gateway._log_budget = Mock(try_acquire=Mock(side_effect=[True, False]))
+    gateway.gateway.ready.clear()
+    for _ in range(2):
+        (reply,) = await gateway.send(gateway.probe("www"))
+        assert (reply.rcode(), reply.had_tsig) == (Rcode.SERVFAIL, False)
+    assert log.warning.call_count == 1
+
+
+@pytest.mark.parametrize("is_cancelled", [True, False])
+async def test_unfinished_update_fails(gateway: Gateway, is_cancelled: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("controllers.apps.update.gateway.TIMEOUT_S", 0)
+    result: asyncio.Future[None] = asyncio.Future()
+    if is_cancelled:
+        result.cancel()
+    monkeypatch.setattr("controllers.apps.update.replay.ReplayLog.find", lambda *_: result)
+    with pytest.raises(RejectedError, match="interrupted"):
+        await gateway.gateway._update_once(Request(gateway.probe("www")), gateway.update_key, "client")
+
+
+async def test_recreated_key_inherits_signatures_but_not_the_secret(gateway: Gateway) -> None:
+    keys, old = gateway.gateway._keys, gateway.update_key
+    new, signature = replace(old, meta=replace(old.meta, uid="new")), Signature(2**40, "x")
+    keys.state(old).secret = SECRET
+    keys.replay_log(old).add(signature, asyncio.Future())
+    keys._on_change(Change(old.key, old, new))
+    assert keys.state(old).secret is None
+    assert keys.replay_log(new).find(signature) is not None
+
+
+@pytest.mark.parametrize("change", [{"uid": "new"}, {"deletion_timestamp": build.NOW}])
+async def test_queued_update_fails_if_its_key_was_revoked(gateway: Gateway, change: dict[str, Any]) -> None:
+    key, reconciler = gateway.update_key, gateway.reconciler()
+    assert reconciler._stage(gateway.view(), Update(key, [], []), {}) is None
+    put(gateway.gateway._keys.informer._store, replace(key, meta=replace(key.meta, **change)))
+    assert "deleted" in str(reconciler._stage(gateway.view(), Update(key, [], []), {}))
+
+
+@pytest.mark.parametrize(
+    ("error", "size", "age_s", "retried"),
+    [
+        (PendingError("", Rcode.SERVFAIL), 2, 0, [2]),
+        (PendingError("", Rcode.SERVFAIL), 2, 1000, []),
+        (RejectedError(""), 3, 0, [1, 2]),
+        (RejectedError(""), 1, 0, []),
+    ],
+)
+async def test_failed_batch_is_retried_bisected_or_failed(
+    gateway: Gateway, error: RejectedError, size: int, age_s: int, retried: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("controllers.apps.update.controller._BUSY_RETRY_S", 0)
+    monkeypatch.setattr(UpdateReconciler, "_process", process := AsyncMock())
+    batch = [Update(gateway.update_key, [], []) for _ in range(size)]
+    batch[0].received_at -= age_s
+    await gateway.reconciler()._retry_or_fail(gateway.view().scope, batch, error)
+    assert [len(call.args[1]) for call in process.call_args_list] == retried
+    assert [each.result.done() for each in batch] == [not retried] * size
+
+
+@pytest.mark.parametrize(("writer", "patches"), [("", 0), ("other", 1)])
+async def test_single_deletion_needs_no_undo_log_and_records_a_new_author(
+    gateway: Gateway, writer: str, patches: int
+) -> None:
+    client: Any = gateway.context.client
+    view = gateway.view()
+    transaction = Transaction(
+        gateway.context, view.scope, view.zone.spec.provider, view.claims, {WWW: Content(writer=writer)}
+    )
+    await transaction._write(WWW, dry_run=True)
+    await transaction.commit(transaction.before)
+    assert client.patch_merge.call_count == patches

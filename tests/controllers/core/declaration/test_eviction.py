@@ -103,7 +103,7 @@ def limited(limit: int, *args: Any) -> dict[str, Any]:
 
 def test_grant_limits_each_namespace_separately() -> None:
     zone = SharedZone(limited(2, "a b team"))
-    texts = [f"{namespace} {namespace}{number} A" for namespace in ("a", "b", "team") for number in range(3)]
+    texts = [f"{namespace} {namespace}{number} A" for number in range(3) for namespace in ("a", "b", "team")]
     for text in texts:
         zone.declare(text)
     assert set(texts) - zone.published() == {"a a2 A", "b b2 A"}
