@@ -193,6 +193,13 @@ class Parameters(Payload):
             json_schema_extra=_string_set_schema(NOTIFY_PATTERN, "An IP address with an optional port (default 53)."),
         ),
     ] = ()
+    allow_internal_alias_targets: Annotated[
+        bool,
+        Field(
+            description="Lets aliases in every namespace resolve to cluster names and private addresses. By default, "
+            "cluster names are limited to the namespace of the ZoneClass, and private addresses to that and the Zone's."
+        ),
+    ] = False
     min_ready_servers: Annotated[
         int,
         Field(ge=1, le=1000, description="How many live name servers must serve a change before it is Programmed."),

@@ -131,6 +131,11 @@ spec:
                   type: string
                   description: An IP address with an optional port (default 53).
                   pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
+              allowInternalAliasTargets:
+                type: boolean
+                description: Lets aliases in every namespace resolve to cluster names and private addresses. By default, cluster
+                  names are limited to the namespace of the ZoneClass, and private addresses to that and the Zone's.
+                default: false
               minReadyServers:
                 type: integer
                 description: How many live name servers must serve a change before it is Programmed.

@@ -1,203 +1,268 @@
-"""Background resolution of `options.alias` targets into ordinary A and AAAA records.
+"""Conversion of `options.alias` RecordSets into ordinary A and AAAA records.
 
 An unresolved alias has no snapshot entry, so it keeps its published addresses. This also holds after a restart.
 """
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-import dns.exception
-import dns.flags
-import dns.message
-import dns.rcode
-import dns.rdatatype
-
-from controllers.api.condition import Reason, condition_false
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
-from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Question
-from controllers.probe.client import TIMEOUT_S, BoundedDnsClient, DnsClient
-from controllers.probe.delegation import system_resolvers
+from controllers.probe.client import DnsClient
+from controllers.providers.hosted.alias.hosted_zones import HostedZones, LoadedZone, Requester, Route
+from controllers.providers.hosted.alias.lookup import ADDRESS_TYPES, Lookups, has_private_address, is_cluster_name
+from controllers.providers.hosted.alias.refresher import ExternalTarget, TargetRefresher
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, NameCache, build_desired
-from controllers.runtime.controller import Controller, Requeue
+from controllers.providers.hosted.zoneunit.view import PublishDecision
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
-ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
-MAX_QUERIES_PER_ZONE: Final = 16
-WORKERS: Final = 16
+PAUSED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "The alias is not being refreshed. See the Zone's conditions."
+)
+STILL_SERVED: Final = "Any previous addresses are still served."
 
 
 @dataclass(frozen=True, slots=True)
-class Lookup:
-    """The sorted addresses of one family, or the reason why they are unknown."""
+class AliasPolicy:
+    """How the aliases of a zone are resolved.
 
-    addresses: tuple[str, ...] = ()
-    error: str = ""
-    ttl_s: int = field(default=0, compare=False)
+    The manager's resolvers usually know the cluster's Services and private networks, which tenants must not publish or
+    explore. Private addresses are therefore limited to the namespaces of the Zone and the ZoneClass. Cluster names are
+    limited to that of the ZoneClass, because a tenant can create its own Zone with a shared class.
 
+    Attributes:
+        resolvers: Empty selects the system resolvers, and None pauses resolution.
+        allow_internal: Whether every namespace may use cluster names and private addresses.
+    """
 
-Lookups = Mapping[RecordType, Lookup]
+    zone: ObjectKey
+    domain: Fqdn
+    class_namespace: str
+    resolvers: tuple[Address, ...] | None
+    allow_internal: bool
 
+    @classmethod
+    def build(cls, main: ZoneUnit, decision: PublishDecision) -> AliasPolicy:
+        zone = main.spec.zone
+        return cls(
+            zone.ref.key,
+            Fqdn(zone.domain_name),
+            zone.zone_class_ref.key.namespace,
+            decision.resolvers,
+            decision.allow_internal_alias_targets,
+        )
 
-async def resolve_target(client: DnsClient, resolvers: Sequence[Address], target: str) -> Lookups:
-    """Resolve both address families. An empty answer is trusted only if the other family has addresses."""
-    lookups = await asyncio.gather(*(_query(client, resolvers, Question(target, each.code)) for each in ADDRESS_TYPES))
-    if not any(each.addresses for each in lookups):
-        error = next((each.error for each in lookups if each.error), "it has no addresses")
-        return dict.fromkeys(ADDRESS_TYPES, Lookup(error=error))
-    return dict(zip(ADDRESS_TYPES, lookups, strict=True))
+    def allows_name(self, namespace: str, name: str) -> bool:
+        if self.allow_internal or namespace == self.class_namespace:
+            return True
+        return not is_cluster_name(name)
 
-
-async def _query(client: DnsClient, resolvers: Sequence[Address], question: Question) -> Lookup:
-    error = "no resolver is configured"
-    for resolver in resolvers:
-        lookup = _parse_reply(await client.query(resolver, question, TIMEOUT_S, recursion=True))
-        if not lookup.error:
-            return lookup
-        error = f"{lookup.error} from {resolver}"
-    return Lookup(error=error)
-
-
-def _parse_reply(reply: dns.message.Message | Answer) -> Lookup:
-    if isinstance(reply, Answer):
-        return Lookup(error=reply.code)
-    if reply.rcode() != dns.rcode.NOERROR or not isinstance(reply, dns.message.QueryMessage):
-        return Lookup(error=dns.rcode.to_text(reply.rcode()))
-    try:
-        chain = reply.resolve_chaining()
-    except dns.exception.DNSException:
-        return Lookup(error=MALFORMED.code)
-    addresses = tuple(sorted(each.to_text() for each in chain.answer or ()))
-    if len(addresses) > MAX_RECORDS:
-        return Lookup(error=TOO_MANY.code)
-    # A referral or an unfinished CNAME chain is not a negative answer (RFC 2308 section 2.2).
-    authority = {each.rdtype for each in reply.authority}
-    if addresses or dns.rdatatype.SOA in authority or (reply.flags & dns.flags.RA and not authority):
-        return Lookup(addresses, ttl_s=chain.minimum_ttl)
-    return Lookup(error="an incomplete answer")
+    def allows_addresses(self, namespace: str, lookups: Lookups) -> bool:
+        if self.allow_internal or namespace in (self.class_namespace, self.zone.namespace):
+            return True
+        return not has_private_address(lookups)
 
 
-@dataclass(slots=True)
-class _Target:
-    lookups: Lookups = field(default_factory=dict)
-    refresh_at: float = float("-inf")
+@dataclass(frozen=True, slots=True)
+class _Alias:
+    """An alias target, as one namespace uses it."""
+
+    namespace: str
+    target: str
 
 
 @dataclass(slots=True)
 class _ZoneAliases:
-    """A zone's targets. `resolved` caches the result for `parts` until a lookup changes."""
+    """The aliases of a zone. `resolved` caches the result for `parts` until a route or a lookup changes."""
 
-    resolvers: tuple[Address, ...] | None
-    targets: dict[str, _Target] = field(default_factory=dict)
+    policy: AliasPolicy
     parts: tuple[DesiredRecordSets, ...] = ()
+    routes: dict[_Alias, Route] = field(default_factory=dict)
+    resolved: tuple[DesiredRecordSets, ...] | None = None
     target_names: NameCache = field(default_factory=lambda: NameCache(_alias_target))
     address_owners: tuple[NameCache, ...] = field(default_factory=lambda: tuple(map(_owners_of, ADDRESS_TYPES)))
-    resolved: tuple[DesiredRecordSets, ...] | None = None
+
+    @property
+    def domains(self) -> set[str]:
+        """The domains at which a new snapshot can change a route."""
+        return set[str]().union(*(route.domains for route in self.routes.values()))
+
+    def external_target(self, alias: _Alias) -> ExternalTarget | None:
+        """Return what to ask the resolvers for an alias, or None if they need not or must not be asked."""
+        policy, name = self.policy, self.routes[alias].external_name
+        if not name or policy.resolvers is None:
+            return None
+        # Even the difference between two errors would reveal which Services exist.
+        if not policy.allows_name(alias.namespace, name):
+            return None
+        return ExternalTarget(policy.zone, alias.namespace, name, policy.resolvers)
+
+    def has_both_families(self, name: str) -> bool:
+        """Return whether a name has both an A and an AAAA RecordSet."""
+        return all(any(name in names for names in owners.get(self.parts)) for owners in self.address_owners)
 
 
 class AliasResolver:
-    """A cache of alias targets that `controller` refreshes by TTL. It calls `notify` when a zone's results change."""
+    """The addresses of all aliases. It calls `notify` with a zone when they change.
+
+    `published_zones` returns the Zones that have a snapshot for a domain.
+    """
 
     def __init__(
-        self, client: DnsClient, notify: Callable[[ObjectKey], None], clock: Callable[[], float], intervals: Intervals
+        self,
+        client: DnsClient,
+        published_zones: Callable[[str], Iterable[ObjectKey]],
+        notify: Callable[[ObjectKey], None],
+        intervals: Intervals,
     ) -> None:
-        self._client = client
         self._notify = notify
-        self._clock = clock
-        self._intervals = intervals
+        self._hosted = HostedZones(published_zones)
+        self._refresher = TargetRefresher(client, self._invalidate, intervals)
         self._zones: dict[ObjectKey, _ZoneAliases] = {}
-        self.controller = Controller("hosted-alias", self._refresh_zone, workers=WORKERS, stop_grace_s=0)
+        self._dependents: dict[str, set[ObjectKey]] = {}  # The zones that have each domain among their `domains`.
+        self.controller = self._refresher.controller
 
-    def forget(self, key: ObjectKey) -> None:
-        self._zones.pop(key, None)
+    def apply(self, policy: AliasPolicy, parts: tuple[DesiredRecordSets, ...]) -> tuple[DesiredRecordSets, ...]:
+        """Return `parts` with the known addresses of their aliases, and start resolving new targets."""
+        zone = self._zones.setdefault(policy.zone, _ZoneAliases(policy))
+        if zone.resolved is not None and zone.policy == policy and zone.parts == parts:
+            return zone.resolved
+        zone.policy, zone.parts = policy, parts
 
-    def apply(
-        self, key: ObjectKey, domain: Fqdn, parts: tuple[DesiredRecordSets, ...], resolvers: tuple[Address, ...] | None
-    ) -> tuple[DesiredRecordSets, ...]:
-        """Return `parts` with the known addresses, and schedule new targets unless `resolvers` is None."""
-        zone = self._zones.get(key)
-        if zone is None or zone.resolvers != resolvers:
-            zone = self._zones[key] = _ZoneAliases(resolvers)
-        if zone.resolved is None or zone.parts != parts:
-            by_part = zone.target_names.get(parts)
-            names = set[str]().union(*by_part)
-            if names - zone.targets.keys():
-                self.controller.enqueue(key)
-            zone.targets = {name: zone.targets.get(name) or _Target() for name in names}
-            zone.parts = zone.resolved = parts
-            if names:
-                zone.resolved = tuple(
-                    tuple(_with_addresses(item, domain, zone) for item in items) if targets else items
-                    for items, targets in zip(parts, by_part, strict=True)
-                )
+        # A part without aliases stays the same object, so that the caches further on can skip it.
+        with_aliases = {index for index, names in enumerate(zone.target_names.get(parts)) if names}
+        aliases = {alias for index in with_aliases for item in parts[index] if (alias := _alias_of(item))}
+        self._update_routes(zone, aliases)
+        resolved = list(parts)
+        for index in with_aliases:
+            resolved[index] = tuple(self._with_addresses(zone, item) for item in parts[index])
+        zone.resolved = tuple(resolved)
         return zone.resolved
 
-    async def _refresh_zone(self, key: ObjectKey) -> Requeue | None:
-        zone = self._zones.get(key)
-        if zone is None or zone.resolvers is None or not zone.targets:
-            return None
-        client, resolvers = BoundedDnsClient(self._client, MAX_QUERIES_PER_ZONE), zone.resolvers or system_resolvers()
+    def record_publication(self, published: LoadedZone) -> None:
+        """Resolve the targets in a zone from its newly published records."""
+        if self._hosted.load(published):
+            self._reroute_dependents(published.header.domain_name)
 
-        async def refresh(name: str, target: _Target) -> None:
-            lookups = await resolve_target(client, resolvers, name)
-            ttl_s = min(self._intervals.max_alias_refresh_s, *(each.ttl_s for each in lookups.values()))
-            target.refresh_at = self._clock() + max(ttl_s, self._intervals.min_alias_refresh_s)
-            if lookups != target.lookups:
-                target.lookups, zone.resolved = lookups, None
-                self._notify(key)
+    def forget(self, key: ObjectKey) -> None:
+        """Drop the aliases and the records of a zone that is no longer published."""
+        if zone := self._zones.pop(key, None):
+            self._update_routes(zone, ())
+        if domain := self._hosted.unload(key):
+            self._reroute_dependents(domain)
 
-        targets, now = zone.targets, self._clock()
-        await asyncio.gather(*(refresh(name, each) for name, each in targets.items() if each.refresh_at <= now))
-        return Requeue(max(0.0, min(each.refresh_at for each in targets.values()) - self._clock()))
+    def _reroute_dependents(self, domain: str) -> None:
+        for key in list(self._dependents.get(domain, ())):
+            zone = self._zones[key]
+            before = zone.routes
+            self._update_routes(zone, before)
+            if zone.routes != before:
+                self._invalidate(key)
+
+    def _invalidate(self, key: ObjectKey) -> None:
+        self._zones[key].resolved = None
+        self._notify(key)
+
+    def _update_routes(self, zone: _ZoneAliases, aliases: Iterable[_Alias]) -> None:
+        """Route a zone's aliases, and follow the hosted zones and external names that they lead to."""
+        key, old_domains = zone.policy.zone, zone.domains
+        zone.routes = {
+            alias: self._hosted.route(alias.target, Requester(key, zone.policy.domain, alias.namespace))
+            for alias in aliases
+        }
+        new_domains = zone.domains
+        for domain in new_domains - old_domains:
+            self._dependents.setdefault(domain, set()).add(key)
+        for domain in old_domains - new_domains:
+            self._dependents[domain].remove(key)
+            if not self._dependents[domain]:
+                del self._dependents[domain]
+        self._refresher.track(key, {target for alias in zone.routes if (target := zone.external_target(alias))})
+
+    def _with_addresses(self, zone: _ZoneAliases, item: DesiredRecordSet) -> DesiredRecordSet:
+        alias, source = _alias_of(item), item.source
+        if alias is None:
+            return item
+        addresses = self._find_addresses(zone, alias, source.type)
+        if isinstance(addresses, ConditionResult):
+            return _unresolved(item, addresses)
+        if addresses:
+            body = {source.type.field: source.type.model.build_body(addresses)}
+            return replace(build_desired(source.model_copy(update=body), zone.policy.domain), source=source)
+        if zone.has_both_families(source.name):
+            return replace(item, entry=None, error="")  # The other RecordSet keeps the name resolving.
+        message = (
+            f"Alias target {alias.target} has no {source.type} records. {STILL_SERVED} "
+            "Change the target, or declare both an A and an AAAA RecordSet."
+        )
+        return _unresolved(item, condition_false(Reason.PROVIDER_UNAVAILABLE, message))
+
+    def _find_addresses(
+        self, zone: _ZoneAliases, alias: _Alias, record_type: RecordType
+    ) -> tuple[str, ...] | ConditionResult:
+        """Return an alias's addresses of one family, or the Programmed condition that says why they are unknown."""
+        if zone.policy.resolvers is None:
+            return PAUSED
+        route = zone.routes[alias]
+        lookups = route.lookups  # The hosted zones are published already, so they have nothing to hide.
+        if route.external_name:
+            target = zone.external_target(alias)
+            if target is None:
+                return _internal_target(alias)
+            lookups = self._refresher.get(target)
+            if not zone.policy.allows_addresses(alias.namespace, lookups):
+                return _internal_target(alias)
+
+        lookup = lookups.get(record_type)
+        if lookup is None:
+            return condition_false(Reason.PROVIDER_CHANGE_PENDING, f"Resolving alias target {alias.target}.")
+        if lookup.error:
+            source = "the ZoneClass's resolvers" if route.external_name else "the target's records in its hosted Zone"
+            return condition_false(
+                Reason.PROVIDER_UNAVAILABLE,
+                f"Cannot resolve alias target {alias.target}: {lookup.error}. {STILL_SERVED} "
+                f"Check spec.options.alias.dnsName and {source}.",
+            )
+        return lookup.addresses
+
+
+def _internal_target(alias: _Alias) -> ConditionResult:
+    return condition_false(
+        Reason.PROVIDER_INVALID_REQUEST,
+        f"Alias target {alias.target} is a cluster name or has a private address, which namespace {alias.namespace} "
+        f"must not publish. {STILL_SERVED} Use a public target, or set allowInternalAliasTargets in the ZoneClass.",
+    )
+
+
+def _unresolved(item: DesiredRecordSet, problem: ConditionResult) -> DesiredRecordSet:
+    return replace(item, entry=None, error=problem.message, unresolved=problem)
+
+
+def _alias_of(item: DesiredRecordSet) -> _Alias | None:
+    target = _alias_target(item)
+    return _Alias(item.key.namespace, target) if target else None
 
 
 def _alias_target(item: DesiredRecordSet) -> str | None:
     source = item.source
-    if source.options and source.type in ADDRESS_TYPES and not source.deletion_requested:
-        match source.options:
-            case {"alias": {"dnsName": str(name)}}:
-                return name.removesuffix(".")
+    if source.deletion_requested or source.type not in ADDRESS_TYPES:
+        return None
+    match source.options:
+        case {"alias": {"dnsName": str(name)}}:
+            return name.removesuffix(".")
     return None
 
 
-def _owners_of(kind: RecordType) -> NameCache:
-    return NameCache(
-        lambda item: item.source.name if item.source.type is kind and not item.source.deletion_requested else None
-    )
+def _owners_of(record_type: RecordType) -> NameCache:
+    def select(item: DesiredRecordSet) -> str | None:
+        source = item.source
+        return source.name if source.type is record_type and not source.deletion_requested else None
 
-
-def _with_addresses(item: DesiredRecordSet, domain: Fqdn, zone: _ZoneAliases) -> DesiredRecordSet:
-    name, source = _alias_target(item), item.source
-    if not name:
-        return item
-    lookup = zone.targets[name].lookups.get(source.type)
-    if zone.resolvers is None:
-        problem = condition_false(
-            Reason.PROVIDER_CHANGE_DEFERRED, "The alias is not being refreshed. See the Zone's conditions."
-        )
-    elif lookup is None:
-        problem = condition_false(Reason.PROVIDER_CHANGE_PENDING, f"Resolving alias target {name}.")
-    elif lookup.error:
-        problem = condition_false(
-            Reason.PROVIDER_UNAVAILABLE,
-            f"Cannot resolve alias target {name}: {lookup.error}. Any previous addresses are still served. "
-            "Check spec.options.alias.dnsName and the ZoneClass's resolvers.",
-        )
-    elif lookup.addresses:
-        body = {source.type.field: source.type.model.build_body(lookup.addresses)}
-        return replace(build_desired(source.model_copy(update=body), domain), source=source)
-    elif all(any(source.name in names for names in each.get(zone.parts)) for each in zone.address_owners):
-        return replace(item, entry=None, error="")
-    else:
-        problem = condition_false(
-            Reason.PROVIDER_UNAVAILABLE,
-            f"Alias target {name} has no {source.type} records. Any previous addresses are still served. "
-            "Change the target, or declare both an A and an AAAA RecordSet.",
-        )
-    return replace(item, entry=None, error=problem.message, unresolved=problem)
+    return NameCache(select)

@@ -13,7 +13,8 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober, ProbeScheduler
 from controllers.probe.round import Server
-from controllers.providers.hosted.alias.controller import AliasResolver
+from controllers.providers.hosted.alias.controller import AliasPolicy, AliasResolver
+from controllers.providers.hosted.alias.hosted_zones import LoadedZone
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.dnssec.manager import KeyManager, ZoneKeys
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
@@ -43,6 +44,7 @@ from controllers.providers.hosted.zoneunit.view import (
     find_replacement,
     gather,
     keep_published,
+    published_header,
 )
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
@@ -57,7 +59,6 @@ from kube.client import Client
 from kube.informer import Change
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectReference
-from zonemodel.name import Fqdn
 
 CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"
@@ -165,8 +166,7 @@ class ZoneUnitReconciler:
         if decision.action is PublishAction.SERVE or view.manifest is not None:
             await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
 
-        domain = Fqdn(main.spec.zone.domain_name)
-        items = self._aliases.apply(view.key, domain, state.items.get_items(view.parts), decision.resolvers)
+        items = self._aliases.apply(AliasPolicy.build(main, decision), state.items.get_items(view.parts))
         keys = await self._dnssec.prepare(view, main, decision, state.history)
         signing, items = (keys.signing, keys.reject_reserved(items)) if keys else (Signing(), items)
         signed_before = signing.published
@@ -234,8 +234,11 @@ class ZoneUnitReconciler:
     ) -> PublishResult:
         if decision.action is PublishAction.CONFLICT:
             await self._publisher.unpublish(view, state)
+            self._aliases.forget(view.key)
             return PublishResult(view.manifest, None, decision.programmed)
         publication = await self._publisher.publish(view, main, decision, state, items, signing)
+        if (published := _published_records(view.key, publication, state.history)) is not None:
+            self._aliases.record_publication(published)
         if publication.created:
             self._emit_event(main, CREATED, f"Published the first snapshot of {main.spec.zone.domain_name}.")
         return publication
@@ -277,6 +280,16 @@ class ZoneUnitReconciler:
         self._context.recorder.event(regarding, EventType.NORMAL, reason, message, related)
 
 
+def _published_records(
+    key: ObjectKey, publication: PublishResult, history: SnapshotHistory | None
+) -> LoadedZone | None:
+    """Return the records of the zone's latest snapshot, or None if there is none or they are unknown."""
+    header = published_header(publication.manifest)
+    if header is None or history is None or history.entries is None:
+        return None
+    return LoadedZone(key, header, history.entries)
+
+
 def setup_zone_unit_controller(
     client: Client,
     context: ControllerContext,
@@ -289,7 +302,7 @@ def setup_zone_unit_controller(
     """Create the ZoneUnit controller with its DNS probe workers, and register its watches."""
     probed: Channel[ObjectKey] = Channel()
     scheduler = ProbeScheduler("hosted", prober.probe, probed.publish, context.now)
-    aliases = AliasResolver(NetworkDnsClient(), probed.publish, context.now, intervals)
+    aliases = AliasResolver(NetworkDnsClient(), informers.published_zones, probed.publish, intervals)
     reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler, aliases, dnssec)
     controller = Controller("hosted-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
     keys = KeyMapper(context, by_domain=True)

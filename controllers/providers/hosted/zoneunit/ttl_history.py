@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime
 from typing import Final
 
 from pydantic import ValidationError
 
 from controllers.api.group import GROUP
+from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.zoneunit.layout import SnapshotLayout
-from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, changed_keys
+from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, SnapshotEntry, changed_keys
 from controllers.providers.hosted.zoneunit.view import ManifestObject
 from controllers.providers.shared.ttl_history import (
     ANY_ADDRESS,
@@ -32,14 +33,17 @@ MAX_CACHE_TTL_S: Final = 7 * 86400  # RFC 8767 section 4
 
 def read_ttl_history(manifest: ManifestObject | None, now: datetime) -> TtlHistory:
     """Return the stored history, or one that starts now if it is missing or invalid."""
+    if manifest is None:
+        return TtlHistory(since_s=int(now.timestamp()))
     try:
-        history = TtlHistory.model_validate_json(manifest.meta.annotations.get(TTL_HISTORY, "") if manifest else "")
+        history = TtlHistory.model_validate_json(manifest.meta.annotations.get(TTL_HISTORY, ""))
     except ValidationError:
         return TtlHistory(since_s=int(now.timestamp()))
-    if manifest is not None and manifest.meta.creation_timestamp:
-        created = datetime.fromisoformat(manifest.meta.creation_timestamp)
-        if created.timestamp() > history.since_s:  # Recreated from a backup, which lacks the later changes.
-            return TtlHistory(since_s=int(created.timestamp()), expiries=history.expiries).retire((), created)
+    if not manifest.meta.creation_timestamp:
+        return history
+    created = datetime.fromisoformat(manifest.meta.creation_timestamp)
+    if created.timestamp() > history.since_s:  # Recreated from a backup, which lacks the later changes.
+        return TtlHistory(since_s=int(created.timestamp()), expiries=history.expiries).retire((), created)
     return history
 
 
@@ -56,28 +60,48 @@ def build_annotations(
     history = read_ttl_history(manifest, now)
     if published is None or restored:  # Addresses may have been served without being recorded.
         history = TtlHistory(since_s=int(now.timestamp()), expiries=history.expiries)
-    history = history.retire(_replaced(manifest.spec if manifest else None, published or {}, layout), now)
-    annotations = dict(manifest.meta.annotations) if manifest else {}
-    if manifest and manifest.spec.soa and not manifest.spec.soa_signatures:
-        old = published or {}
-        ttls_s = (old[key].record.ttl for key in (old if signed else changed_keys(old, layout.entries)) if key in old)
-        # The SOA's TTL also bounds negative answers and the name servers' records.
-        until_s = int(now.timestamp()) + min(max((manifest.spec.soa.ttl, *ttls_s)), MAX_CACHE_TTL_S)
-        annotations[UNSIGNED_UNTIL] = str(max(until_s, manifest.time_s(UNSIGNED_UNTIL)))
-    return annotations | {TTL_HISTORY: history.model_dump_json(by_alias=True)}
+    old = published or {}
+    changed = changed_keys(old, layout.entries)
+    old_entries = [old[key] for key in changed if key in old]
+    retired = list(_addresses_of(old_entries))
+
+    annotations: dict[str, str] = {}
+    if manifest is not None:
+        annotations |= manifest.meta.annotations
+        retired += _changed_glue(manifest.spec, layout.header)
+        if not manifest.spec.soa_signatures:
+            # Signing replaces every answer, whereas an edit replaces only the changed ones.
+            unsigned = old.values() if signed else old_entries
+            annotations[UNSIGNED_UNTIL] = str(_cached_until_s(manifest, unsigned, now))
+    annotations[TTL_HISTORY] = history.retire(retired, now).model_dump_json(by_alias=True)
+    return annotations
 
 
-def _replaced(
-    spec: HostedZoneSpec | None, published: SnapshotEntries, layout: SnapshotLayout
-) -> Iterator[tuple[str, int]]:
-    for key in changed_keys(published, layout.entries):
-        if (entry := published.get(key)) is not None and key.type in RESOLVING_TYPES:
-            # An alias can lead to any address.
-            yield from ((address, entry.record.ttl) for address in record_addresses(entry.record) or (ANY_ADDRESS,))
-    if spec is not None and spec.soa is not None:
-        for server in spec.name_servers:
-            if server not in layout.header.name_servers or spec.soa.ttl != layout.header.soa.ttl:
-                yield from ((ANY_ADDRESS, spec.soa.ttl) for _ in server.addresses)
+def _cached_until_s(manifest: ManifestObject, entries: Iterable[SnapshotEntry], now: datetime) -> int:
+    """Return the Unix time until which resolvers may cache `entries`, or earlier unsigned answers of the zone."""
+    ttls_s = [entry.record.ttl for entry in entries]
+    if manifest.spec.soa is not None:
+        ttls_s.append(manifest.spec.soa.ttl)  # It also bounds negative answers and the name servers' records.
+    until_s = int(now.timestamp()) + min(max(ttls_s, default=0), MAX_CACHE_TTL_S)
+    return max(until_s, manifest.time_s(UNSIGNED_UNTIL))
+
+
+def _addresses_of(entries: Iterable[SnapshotEntry]) -> Iterator[tuple[str, int]]:
+    """Yield each address that the entries lead to, with its TTL in seconds."""
+    for entry in entries:
+        if entry.key.type in RESOLVING_TYPES:
+            addresses = record_addresses(entry.record) or (ANY_ADDRESS,)  # A CNAME can lead to any address.
+            yield from ((address, entry.record.ttl) for address in addresses)
+
+
+def _changed_glue(old: HostedZoneSpec, new: ZoneHeader) -> Iterator[tuple[str, int]]:
+    """Yield ANY_ADDRESS with the old TTL for each name server whose address records change."""
+    if old.soa is None:
+        return
+    for server in old.name_servers:
+        is_unchanged = server in new.name_servers and old.soa.ttl == new.soa.ttl
+        if server.addresses and not is_unchanged:
+            yield ANY_ADDRESS, old.soa.ttl
 
 
 def binding_hints(record: HostedRecordSet) -> Iterator[tuple[str, str]]:

@@ -96,6 +96,7 @@ def parse_hosted_object(obj: Mapping[str, Any]) -> HostedObject:
 
 
 ZONE_INDEX: Final = "hosted/zone"
+MANIFEST_DOMAIN_INDEX: Final = "hosted/manifest-domain"
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,11 +111,20 @@ class HostedInformers:
         """Create the informers and their indexes."""
         informers = cls(hosted_zone_informer(client), endpoint_slice_informer(client, config))
         informers.hosted_zones.add_index(ZONE_INDEX, lambda found: (found.zone_key,))
+        informers.hosted_zones.add_index(MANIFEST_DOMAIN_INDEX, _manifest_domain)
         return informers
+
+    def published_zones(self, domain: str) -> list[ObjectKey]:
+        """Return the Zones that have a manifest for a domain."""
+        return self.hosted_zones.keys_by_index(MANIFEST_DOMAIN_INDEX, domain)
 
     @property
     def all(self) -> tuple[Informer[Any], ...]:
         return self.hosted_zones, self.endpoint_slices
+
+
+def _manifest_domain(found: HostedObject) -> tuple[str | None, ...]:
+    return (found.spec.domain_name,) if isinstance(found, ManifestObject) else ()
 
 
 def hosted_zone_informer(client: Client) -> Informer[HostedObject]:
@@ -234,6 +244,7 @@ class PublishDecision:
     min_ready_servers: int = 1
     resolvers: tuple[Address, ...] | None = None
     """Resolvers for alias targets. Empty selects the system resolvers, and None pauses resolution."""
+    allow_internal_alias_targets: bool = False
     unknown_ttl_s: int = DEFAULT_UNKNOWN_TTL_S
     dnssec: DnssecPolicy | None = None
 
@@ -294,6 +305,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         header,
         parameters.min_ready_servers,
         resolvers=tuple(map(parse_address_port, parameters.resolvers)),
+        allow_internal_alias_targets=parameters.allow_internal_alias_targets,
         unknown_ttl_s=parameters.unknown_ttl,
         dnssec=parameters.dnssec,
     )
@@ -301,16 +313,16 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
 
 def keep_published(view: HostedView) -> PublishDecision:
     """Return the decision to publish nothing new, but to keep the published records signed."""
-    return PublishDecision(PublishAction.WAIT, header=_published_header(view))
+    return PublishDecision(PublishAction.WAIT, header=published_header(view.manifest))
 
 
 def _freeze(view: HostedView, accepted: ConditionResult, programmed: ConditionResult) -> PublishDecision:
     """Freeze the zone, keeping its published header so that deletions can still be published."""
-    return PublishDecision(PublishAction.FREEZE, accepted, programmed, _published_header(view))
+    return PublishDecision(PublishAction.FREEZE, accepted, programmed, published_header(view.manifest))
 
 
-def _published_header(view: HostedView) -> ZoneHeader | None:
-    spec = view.manifest.spec if view.manifest is not None else None
+def published_header(manifest: ManifestObject | None) -> ZoneHeader | None:
+    spec = manifest.spec if manifest is not None else None
     if spec is None or spec.domain_name is None or spec.soa is None:
         return None
     return ZoneHeader(Fqdn(spec.domain_name), spec.soa, spec.name_servers, spec.transfer or Transfer())

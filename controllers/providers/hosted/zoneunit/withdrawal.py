@@ -89,8 +89,10 @@ class PublishedZone:
             if address in self.hosts.get(OwnerName(source), ()):
                 return ttl_s
             alias = self._get_record(source, RecordType.CNAME)
-            target = relative_to(Fqdn(alias.cname.target), self.domain) if alias is not None and alias.cname else None
-            if alias is None or target is None:
+            if alias is None or alias.cname is None:
+                return None
+            target = relative_to(Fqdn(alias.cname.target), self.domain)
+            if target is None:
                 return None
             ttl_s, name = max(ttl_s, alias.ttl), target
         return None
@@ -123,6 +125,12 @@ class _ProbeTrigger:
     removed: frozenset[str]
 
 
+@dataclass(frozen=True, slots=True)
+class _IndexedSnapshot:
+    header: ZoneHeader
+    zone: PublishedZone
+
+
 class WithdrawalObserver:
     """An observer of hosted zones' withdrawals for one leadership term."""
 
@@ -131,7 +139,7 @@ class WithdrawalObserver:
         self._clock_id = secrets.token_hex(CLOCK_ID_OCTETS)
         self._stale: dict[ObjectKey, frozenset[str]] = {}
         self._removed: dict[ObjectKey, frozenset[str]] = {}
-        self._zones: dict[ObjectKey, tuple[SnapshotEntries, ZoneHeader, PublishedZone]] = {}
+        self._zones: dict[ObjectKey, _IndexedSnapshot] = {}
 
     def observe(
         self,
@@ -199,9 +207,10 @@ class WithdrawalObserver:
         if entries is None or header is None or not published.history.digest:
             return None
         cached = self._zones.get(key)
-        if cached is None or cached[0] is not entries or cached[1] != header:
-            cached = self._zones[key] = entries, header, PublishedZone.build(domain, entries, header.name_servers)
-        return cached[2]
+        if cached is None or cached.zone.entries is not entries or cached.header != header:
+            zone = PublishedZone.build(domain, entries, header.name_servers)
+            cached = self._zones[key] = _IndexedSnapshot(header, zone)
+        return cached.zone
 
     def _removed_claims(
         self, zone: ObjectKey, ttls_s: Mapping[str, int | None], rollout: RolloutStatus, *, snapshot_known: bool

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import dns.message
 import dns.rcode
 import dns.rdatatype
@@ -11,9 +13,9 @@ import pytest
 from controllers.probe.address import Address
 from controllers.probe.answer import TIMED_OUT, Answer, Question
 from controllers.probe.client import NetworkDnsClient
-from controllers.providers.hosted.alias.controller import resolve_target
+from controllers.providers.hosted.alias.lookup import resolve_target
 from kube.objects import ObjectKey
-from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item
+from tests.controllers.providers.hosted.harness import PARAMETERS, TEAM, Harness, item, keys
 from zonemodel.records import RecordType
 
 RESOLVER = Address("127.0.0.1", 5300)
@@ -26,6 +28,7 @@ class FakeResolver:
         self.addresses = addresses
         self.rcode = dns.rcode.NOERROR
         self.recursive = True
+        self.authority: list[dns.rrset.RRset] = []
 
     async def query(
         self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
@@ -36,6 +39,7 @@ class FakeResolver:
         reply = dns.message.make_response(dns.message.make_query(question.name, rdtype), self.recursive)
         reply.set_rcode(self.rcode)
         reply.answer.append(dns.rrset.from_text("lb.test.", 0, "IN", "CNAME", "pool.test."))
+        reply.authority += self.authority
         if rdtype in self.addresses:
             reply.answer.append(dns.rrset.from_text("pool.test.", 3600, "IN", rdtype, self.addresses[rdtype]))
         return dns.message.from_wire(reply.to_wire())
@@ -81,11 +85,71 @@ async def test_target_without_any_address_is_a_failure() -> None:
     assert {each.error for each in lookups.values()} == {"it has no addresses"}
 
 
-async def test_unfinished_cname_chain_is_not_an_empty_answer() -> None:
+SOA = dns.rrset.from_text("test.", 60, "IN", "SOA", "ns.test. mail.test. 1 1 1 1 1")
+REFERRAL = dns.rrset.from_text("pool.test.", 60, "IN", "NS", "ns.test.")
+
+
+@pytest.mark.parametrize(
+    ("recursive", "authority", "is_final"),
+    [(True, [], True), (False, [SOA], True), (False, [], False), (True, [REFERRAL], False)],
+    ids=["recursive", "authoritative", "unfinished-chain", "referral"],
+)
+async def test_only_a_negative_answer_empties_a_family(
+    recursive: bool, authority: list[dns.rrset.RRset], is_final: bool
+) -> None:
     resolver = FakeResolver(A="192.0.2.1")
-    resolver.recursive = False
+    resolver.recursive, resolver.authority = recursive, authority
     lookups = await resolve_target(resolver, [RESOLVER], "lb.test")
-    assert "incomplete" in lookups[RecordType.AAAA].error
+    assert lookups[RecordType.AAAA].error == ("" if is_final else f"an incomplete answer from {RESOLVER}")
+
+
+async def test_alias_follows_hosted_records_without_asking_a_resolver(
+    env: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    query = AsyncMock(side_effect=FakeResolver(A="192.0.2.66").query)
+    monkeypatch.setattr(NetworkDnsClient, "query", query)
+
+    def served(zone: str) -> tuple[str, ...]:
+        record = env.servers["ns-a"].records(ObjectKey(TEAM, zone)).get(("@", "A"))
+        return record.a.addresses if record else ()
+
+    apex = item("@", claim="apex", a=None, options={"alias": {"dnsName": "main.example.test."}})
+    await env.start_servers("ns-a")
+    await env.zone_class(parameters={**PARAMETERS, "resolvers": [str(RESOLVER)]})
+    await env.unit("zone", [apex, item("main", "10.0.0.1")])
+    await env.wait_until(lambda: env.is_programmed("zone", "apex"))
+    await env.unit("another", [apex], domain="another.test")
+    await env.wait_until(lambda: env.is_programmed("another", "apex"))
+    assert served("zone") == served("another") == ("10.0.0.1",)
+
+    await env.stop("manager")
+    await env.edit("zone", [apex, item("main", "10.0.0.2")])
+    await env.start_manager()
+    await env.wait_until(lambda: served("zone") == served("another") == ("10.0.0.2",))
+    query.assert_not_called()
+
+    await env.delete_unit("zone")
+    await env.wait_until(lambda: query.called)
+
+
+@pytest.mark.parametrize("allowed", [False, True])
+async def test_zone_class_decides_whether_tenants_publish_internal_addresses(
+    env: Harness, monkeypatch: pytest.MonkeyPatch, allowed: bool
+) -> None:
+    monkeypatch.setattr(NetworkDnsClient, "query", FakeResolver(A="10.96.0.1").query)
+    options = {"alias": {"dnsName": "lb.test"}}
+    permission = {"allowInternalAliasTargets": True} if allowed else {}
+    await env.start_servers("ns-a")
+    await env.zone_class(parameters={**PARAMETERS, "resolvers": [str(RESOLVER)], **permission})
+    await env.unit(
+        "zone",
+        [item("own", a=None, options=options), item("app", a=None, options=options, recordSetNamespace="tenant")],
+    )
+    expected = ("True", "Programmed") if allowed else ("False", "ProviderInvalidRequest")
+    await env.wait_until(
+        lambda: env.is_programmed("zone", "own") and env.has_reason(env.programmed("zone", "app"), *expected)
+    )
+    assert keys(env.servers["ns-a"].records(ObjectKey(TEAM, "zone"))) == ({"own", "app"} if allowed else {"own"})
 
 
 @pytest.mark.parametrize("terminating", [True, False], ids=["replacement", "restore"])

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+import pytest
+
+from controllers.api.endpoint import ConversionInput
 from controllers.api.provider import parse_provider
 from controllers.core.providercontract.contract import storage_version
-from controllers.providers.hosted.contract import provider_manifest
+from controllers.providers.hosted.contract import convert_endpoint, provider_manifest
 
 VERSION: Mapping[str, Any] = provider_manifest()["spec"]["versions"][0]
 
@@ -62,3 +65,16 @@ def test_unused_payload_schemas_are_empty() -> None:
     found = dict(schemas())
     for name in ("zone.adoption", "recordSet.adoption"):
         assert found[name]["properties"] == {}
+
+
+@pytest.mark.parametrize(
+    ("name", "target", "types"),
+    [("@", "lb.test", ["A", "AAAA"]), ("www", "lb.test", ["CNAME"]), ("@", "192.0.2.1", ["A"])],
+)
+def test_only_a_hostname_at_the_apex_becomes_an_alias(name: str, target: str, types: list[str]) -> None:
+    targets = [{"type": "IPAddress" if target[0].isdigit() else "Hostname", "value": target}]
+    hostname = "example.test" if name == "@" else f"{name}.example.test"
+    endpoint = {"hostname": hostname, "name": name, "zone": {"domainName": "example.test"}, "targets": targets}
+    fragments = convert_endpoint(ConversionInput.model_validate(endpoint))
+    assert isinstance(fragments, tuple)
+    assert [each.type for each in fragments] == types

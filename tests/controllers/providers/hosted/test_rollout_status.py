@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from controllers.providers.hosted.zoneunit.publisher import UNKNOWN_CONTENT, PublishResult
 from controllers.providers.hosted.zoneunit.snapshot import (
     MAX_HISTORY,
     NO_REVISION,
@@ -9,7 +12,8 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotEntries,
     SnapshotHistory,
 )
-from controllers.providers.hosted.zoneunit.status import compute_rollout
+from controllers.providers.hosted.zoneunit.status import build_item_results, compute_rollout
+from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from tests.controllers.providers.hosted.builders import build_items, manifest, report
 from tests.controllers.providers.hosted.harness import item
 from zonemodel.records import RecordType
@@ -132,3 +136,12 @@ def test_long_history_is_compacted_conservatively() -> None:
     assert history.changed_in(WWW) == history.revision - 1
     assert history.last_referenced(f"p{history.revision - 1}") == history.revision - 1
     assert history.last_referenced("p1") is None
+
+
+@pytest.mark.parametrize("published", [False, True])
+def test_deletion_in_a_blocked_zone_completes_only_if_nothing_is_published(published: bool) -> None:
+    items, history = build_items(item("www", deletionRequested=True), item("mail")), SnapshotHistory()
+    publication = PublishResult(manifest() if published else None, None, UNKNOWN_CONTENT)
+    rollout, decision = compute_rollout((), None, history, 1), PublishDecision(PublishAction.SERVE)
+    (results,) = build_item_results([items], publication, history, rollout, decision)
+    assert [each.deleted for each in results] == [not published, False]

@@ -34,7 +34,7 @@ from kube.objects import ObjectKey
 from kube.transport import ClientConfig
 from tests.controllers.providers.hosted.builders import DOMAIN, KEY, header, unit, zone_class
 from tests.controllers.providers.shared.withdrawal_data import ADDRESS, WITHDRAWAL
-from zonemodel.hosted_zone import HostedRecordSet
+from zonemodel.hosted_zone import HostedRecordSet, NameServer
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
@@ -93,6 +93,7 @@ class Scenario:
         self.watch = WithdrawalObserver(self.scheduler)
         self.results: tuple[UnitWithdrawalStatus, ...] = ()
         self.history = SnapshotHistory(digest="sha256:new", serial=5, entries={})
+        self.header = header()
         self.unknown_ttl_s = 0
         self.behind: tuple[str, ...] = ()
         self.view = HostedView(
@@ -117,7 +118,7 @@ class Scenario:
         self.scheduler.elapsed_s += after_s
         self.scheduler.answers = (answers[0], answers[1]) if answers else None
         rollout = RolloutStatus(len(SERVERS), 1, 0, self.behind, ())
-        published = PublishedState(header(), self.history, rollout, None, self.unknown_ttl_s)
+        published = PublishedState(self.header, self.history, rollout, None, self.unknown_ttl_s)
         main = self.view.main
         assert main is not None
         self.results = self.watch.observe(self.view, main, published, self.results, self.scheduler.now)
@@ -142,6 +143,20 @@ def test_withdrawal_is_verified_after_minimum_wait() -> None:
     assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=60) == ("True", "Verified")
     assert [each["server"] for each in scenario.evidence()["servers"]] == ["pod-a", "pod-b"]
     assert scenario.evidence()["serial"] == 5
+
+
+def test_address_that_the_zone_class_adds_overrides_clean_answers() -> None:
+    scenario = Scenario()
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    scenario.header = replace(header(), name_servers=(NameServer(name=f"www.{DOMAIN}", addresses=(ADDRESS,)),))
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=60) == ("False", "StillPublished")
+
+
+def test_nothing_is_verified_before_the_first_snapshot() -> None:
+    scenario = Scenario()
+    scenario.history = SnapshotHistory()
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=60)[0] != "True"
 
 
 def test_address_in_snapshot_overrides_clean_answers() -> None:

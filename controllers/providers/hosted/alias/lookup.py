@@ -1,0 +1,112 @@
+"""Resolution of an alias target through recursive resolvers, and the checks that keep internal addresses private."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from ipaddress import ip_address, ip_network
+from typing import Final
+
+import dns.exception
+import dns.flags
+import dns.message
+import dns.rcode
+import dns.rdatatype
+
+from controllers.probe.address import Address
+from controllers.probe.answer import MALFORMED, MAX_RECORDS, TOO_MANY, Answer, Question
+from controllers.probe.client import TIMEOUT_S, DnsClient
+from zonemodel.records import RecordType
+
+ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
+_CLUSTER_SUFFIXES: Final = (".local", ".svc")
+_PRIVATE_NETWORKS: Final = tuple(
+    map(
+        ip_network,
+        (
+            *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7", "fec0::/10"),  # private use
+            *("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "::/127", "fe80::/10"),  # this host or link
+            *("100.64.0.0/10", "198.18.0.0/15", "240.0.0.0/4"),  # reserved, and often used for pods
+            "::ffff:0:0/96",  # IPv4-mapped
+        ),
+    )
+)
+"""Blocks from the special-purpose address registries (RFC 6890) that internal networks use."""
+
+
+@dataclass(frozen=True, slots=True)
+class Lookup:
+    """The sorted addresses of one family, or the reason why they are unknown."""
+
+    addresses: tuple[str, ...] = ()
+    error: str = ""
+    ttl_s: int = field(default=0, compare=False)
+
+
+Lookups = Mapping[RecordType, Lookup]
+
+
+def failure(error: str) -> Lookups:
+    """Return the result for a target whose addresses are unknown in both families."""
+    return dict.fromkeys(ADDRESS_TYPES, Lookup(error=error))
+
+
+def combine_families(lookups: Sequence[Lookup]) -> Lookups:
+    """Combine the lookups for ADDRESS_TYPES. An empty answer is trusted only if the other family has addresses."""
+    if any(each.addresses for each in lookups):
+        return dict(zip(ADDRESS_TYPES, lookups, strict=True))
+    return failure(next((each.error for each in lookups if each.error), "it has no addresses"))
+
+
+def is_cluster_name(name: str) -> bool:
+    """Return whether only the cluster's DNS or the local network can resolve a name."""
+    return name.endswith(_CLUSTER_SUFFIXES)
+
+
+def has_private_address(lookups: Lookups) -> bool:
+    addresses = [ip_address(text) for lookup in lookups.values() for text in lookup.addresses]
+    return any(address in network for address in addresses for network in _PRIVATE_NETWORKS)
+
+
+async def resolve_target(client: DnsClient, resolvers: Sequence[Address], target: str) -> Lookups:
+    """Resolve both address families, trying the resolvers in order."""
+    queries = (_query(client, resolvers, Question(target, each.code)) for each in ADDRESS_TYPES)
+    return combine_families(await asyncio.gather(*queries))
+
+
+async def _query(client: DnsClient, resolvers: Sequence[Address], question: Question) -> Lookup:
+    error = "no resolver is configured"
+    for resolver in resolvers:
+        lookup = _parse_reply(await client.query(resolver, question, TIMEOUT_S, recursion=True))
+        if not lookup.error:
+            return lookup
+        error = f"{lookup.error} from {resolver}"
+    return Lookup(error=error)
+
+
+def _parse_reply(reply: dns.message.Message | Answer) -> Lookup:
+    if isinstance(reply, Answer):
+        return Lookup(error=reply.code)
+    if reply.rcode() != dns.rcode.NOERROR or not isinstance(reply, dns.message.QueryMessage):
+        return Lookup(error=dns.rcode.to_text(reply.rcode()))
+    try:
+        chain = reply.resolve_chaining()
+    except dns.exception.DNSException:
+        return Lookup(error=MALFORMED.code)
+    addresses = tuple(sorted(each.to_text() for each in chain.answer or ()))
+    if len(addresses) > MAX_RECORDS:
+        return Lookup(error=TOO_MANY.code)
+    if addresses or _is_negative_answer(reply):
+        return Lookup(addresses, ttl_s=chain.minimum_ttl)
+    return Lookup(error="an incomplete answer")
+
+
+def _is_negative_answer(reply: dns.message.Message) -> bool:
+    """Return whether an answer without addresses is final, unlike a referral or an unfinished CNAME chain.
+
+    See RFC 2308 section 2.2.
+    """
+    if reply.authority:
+        return any(each.rdtype == dns.rdatatype.SOA for each in reply.authority)
+    return bool(reply.flags & dns.flags.RA)
