@@ -27,14 +27,14 @@ class ServerProcess:
     def __init__(self, folder: Path, *options: str) -> None:
         self.log = folder / "server.log"
         self.dns = DnsClient("127.0.0.1", free_port())
-        self._http_port = free_port()
+        self.http_port = free_port()
         self._options = options
         self._process: ForkedCommand | None = None
 
     def start(self) -> None:
         """Start the server and wait for its health endpoint to respond."""
         command = [sys.executable, "-m", "cli.main", "server", "--listen", f"{self.dns.host}:{self.dns.port}"]
-        command += ["--http", f"127.0.0.1:{self._http_port}", *self._options]
+        command += ["--http", f"127.0.0.1:{self.http_port}", *self._options]
         with self.log.open("ab") as log:
             self._process = ForkedCommand(command, cwd=ROOT, stdout=log, stderr=log)
         poll_until(self._answers, f"a health check response (see {self.log})")
@@ -56,7 +56,7 @@ class ServerProcess:
     def readiness(self) -> tuple[int, dict[str, Any]]:
         """Return the status and body of /readyz."""
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self._http_port}/readyz", timeout=HTTP_S) as reply:
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.http_port}/readyz", timeout=HTTP_S) as reply:
                 return int(reply.status), json.load(reply)
         except urllib.error.HTTPError as error:
             with error:

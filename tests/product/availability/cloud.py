@@ -179,6 +179,15 @@ class Cloudflare:
         self._fake.fail(FaultKind.HANG_UP, on_call)  # The predicate only observes; it never matches.
         self._fake.before_write = lambda _: callback(True)  # Runs after the request body has been read.
 
+    @contextmanager
+    def failing(self, kind: FaultKind) -> Iterator[None]:
+        """Fail every request until the context exits."""
+        fault = self._fake.fail(kind, times=2**31)
+        try:
+            yield
+        finally:
+            self._fake.faults.remove(fault)
+
     def change_counts(self) -> Counter[Change]:
         return self._done
 

@@ -146,6 +146,7 @@ class Cluster:
         real = binary_dir()
         self.api: EmbeddedApi | RealApi = EmbeddedApi(folder, api) if real is None else RealApi(folder, real)
         self.managers: dict[str, ManagedProcess] = {}
+        self.metrics_ports: dict[str, int] = {}
         self._args = tuple(extra_args)
         self._environment = environment
         self._servers: list[ServerProcess] = []
@@ -161,6 +162,7 @@ class Cluster:
         folder.mkdir()
         server = ServerProcess(folder, *self.api.server_args(name))
         self._servers.append(server)
+        self.metrics_ports[name] = server.http_port
         server.start()
         return server
 
@@ -175,7 +177,8 @@ class Cluster:
         """Start a manager. `api_port` overrides the API server port, for example to use a proxy."""
         own = self.api.manager_args(name, api_port) if words is None else words
         environment = self._environment | {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
-        line = [sys.executable, *entry, *own, *self._args]
+        port = self.metrics_ports[name] = free_port()
+        line = [sys.executable, *entry, *own, *self._args, f"--metrics-listen=127.0.0.1:{port}"]
         fork = "cli.main" in entry  # Other entry points patch the product before importing it.
         self.managers[name] = ManagedProcess(line, self.folder / f"{name}.log", environment, fork=fork)
         self.managers[name].start()

@@ -16,6 +16,7 @@ from tests.effort import effort
 from tests.product.availability.cluster import API, Cluster, run_cluster, wait_for_leader
 from tests.product.availability.proxy import DisconnectingProxy
 from tests.product.availability.publications import Publications, watch_publications
+from tests.product.availability.reports import scrape, until_reported
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, condition
 
@@ -78,6 +79,7 @@ async def test_leader_hands_over_promptly_on_sigterm(cluster: Cluster, client: C
         await asyncio.gather(ending, apply(harness, batch(COUNT // 2, COUNT // 2)))
         await assert_converged(harness, batch(), published, limit_s=20.0)
         assert await wait_for_leader(client) == "second"
+    await until_reported(cluster)
 
 
 @pytest.mark.slow
@@ -92,6 +94,7 @@ async def test_killed_leader_is_replaced(cluster: Cluster, client: Client, harne
         await asyncio.gather(killing, apply(harness, batch(COUNT // 2, COUNT // 2)))
         await assert_converged(harness, batch(), published)
         assert await wait_for_leader(client) == "second"
+    await until_reported(cluster)
 
 
 @pytest.mark.slow
@@ -120,6 +123,7 @@ async def test_repeated_watch_disconnects_lose_no_changes(cluster: Cluster, clie
             await assert_converged(harness, batch(), published)
         cutting.cancel()
         assert proxy.cuts >= 3
+        await until_reported(cluster)
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 
@@ -137,6 +141,7 @@ async def test_manager_relists_after_watch_history_expires(cluster: Cluster, cli
         async with watch_publications(client, harness.namespace) as published:
             await apply(harness, batch(20, 10))
             await assert_converged(harness, batch(count=30), published)
+        await until_reported(cluster)
         await asyncio.to_thread(cluster.managers["first"].stop)
 
 
@@ -155,6 +160,7 @@ async def test_wall_clock_jumps_do_not_affect_leadership_or_publishing(
             await asyncio.sleep(0.3)
         await assert_converged(harness, batch(count=60), published)
     assert await wait_for_leader(client) == "first"
+    await until_reported(cluster)
 
 
 @pytest.mark.slow
@@ -174,3 +180,11 @@ async def test_invalid_record_sets_do_not_block_valid_ones(cluster: Cluster, har
         assert accepted is not None
         assert accepted["status"] == "False"
         assert word in accepted["message"]
+    began = await asyncio.to_thread(scrape, cluster)
+    await until_reported(
+        cluster,
+        doctor={"objects"},
+        alerting={"DnsApiNotProgrammed"},
+        since=began,
+        growing={"dns_api_unprogrammed_seconds"},
+    )

@@ -16,8 +16,18 @@ import pytest
 
 from controllers.api.group import NAMESPACES, RECORD_SETS, ZONE_UNITS, ZONES
 from kube.client import Client
-from tests.product.availability.cloud import FOREIGN, REFS, Cloud, Object, serving_cloudflare, serving_route53
+from tests.controllers.providers.cloudflare.fake.errors import FaultKind
+from tests.product.availability.cloud import (
+    FOREIGN,
+    REFS,
+    Cloud,
+    Cloudflare,
+    Object,
+    serving_cloudflare,
+    serving_route53,
+)
 from tests.product.availability.cluster import Cluster, run_cluster, wait_for_leader
+from tests.product.availability.reports import scrape, until_reported
 from tests.product.harness import Harness
 from tools.polling import poll_until
 
@@ -118,6 +128,32 @@ async def test_batch_is_not_repeated_when_leader_is_killed_mid_request(scenario:
     assert await wait_for_leader(scenario.client) == "second"
     assert scenario.cloud.addresses() == expected("192.0.2.1")
     scenario.assert_nothing_was_done_twice()
+    await until_reported(scenario.cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", [FaultKind.SERVER_ERROR, FaultKind.TOO_MANY])
+async def test_cloud_outage_keeps_the_records_and_is_reported(tmp_path: Path, fault: FaultKind) -> None:
+    with serving_cloudflare() as cloud:
+        assert isinstance(cloud, Cloudflare)
+        async with run_scenario(tmp_path, cloud) as scenario:
+            await scenario.claim(["www"], "192.0.2.1")
+            await scenario.until_programmed(["www"])
+            began = await asyncio.to_thread(scrape, scenario.cluster)
+            with cloud.failing(fault):
+                await scenario.claim(["www"], "192.0.2.2")
+                await scenario.harness.until_condition(RECORD_SETS, "www", "Programmed", "False", "ProviderUnavailable")
+                await until_reported(
+                    scenario.cluster,
+                    doctor={"objects"},
+                    alerting={"DnsApiProviderFails", "DnsApiNotProgrammed"},
+                    since=began,
+                    growing={"dns_api_provider_calls_total", "dns_api_unprogrammed_seconds"},
+                )
+                assert cloud.addresses()["www"] == {"192.0.2.1"}
+            await scenario.until_programmed(["www"])
+            assert cloud.addresses()["www"] == {"192.0.2.2"}
+            await until_reported(scenario.cluster)
 
 
 @pytest.mark.slow
@@ -140,6 +176,7 @@ async def test_suspended_leader_writes_nothing_after_resuming(scenario: Scenario
     finally:
         os.kill(first.pid, signal.SIGCONT)
     await asyncio.to_thread(poll_until, lambda: "lost leadership" in first.output(), "the manager to lose leadership")
+    await until_reported(scenario.cluster)  # In particular, there is only one leader.
     await asyncio.to_thread(first.stop)  # Graceful shutdown completes any work in progress.
     assert scenario.cloud.change_counts() == done
     assert await versions(scenario) == written

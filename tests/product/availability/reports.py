@@ -1,0 +1,77 @@
+"""What `dns-api doctor` and the chart's alerts report about running processes."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+import urllib.request
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass
+
+from tests.cli.command import Cli
+from tests.helm.monitoring import PASSED_S, SCRAPE_S, alerts
+from tests.helm.promql_eval import Vector, parse_samples
+from tests.product.availability.cluster import Cluster
+from tests.product.harness import TIMEOUT_S
+
+
+@dataclass(frozen=True, slots=True)
+class Scrape:
+    time_s: float
+    values: Vector
+
+
+def scrape(cluster: Cluster) -> Scrape:
+    """Read the metrics of every process that is running."""
+    values: Vector = {}
+    for pod, port in cluster.metrics_ports.items():
+        with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as reply:
+            values |= parse_samples(reply.read().decode(), pod=pod)
+    return Scrape(time.monotonic(), values)
+
+
+def firing_alerts(cluster: Cluster, since: Scrape | None = None, growing: Collection[str] = ()) -> set[str]:
+    """Return the alerts that fire if the current state lasts for PASSED_S.
+
+    The metrics in `growing` keep the rate that they have had `since` an earlier scrape. All others keep their value.
+    """
+    now = scrape(cluster)
+    moments = [number * SCRAPE_S for number in range(int(PASSED_S / SCRAPE_S) + 1)]
+    history = {}
+    for labels, value in now.values.items():
+        name, rate = dict(labels)["__name__"], 0.0
+        if since is not None and name in growing:
+            rate = (value - since.values.get(labels, 0.0)) / (now.time_s - since.time_s)
+        if not name.endswith("_bucket"):  # No alert uses histograms, and they are most of the series.
+            history[labels] = [(moment, value + rate * moment) for moment in moments]
+    return {alert.name for alert in alerts() if alert.fires(history)}
+
+
+def failed_checks(cluster: Cluster) -> set[str]:
+    """Run `dns-api doctor`, and return the names of the checks that fail. `api` means that it could not run any."""
+    result = Cli({"KUBECONFIG": str(cluster.api.kubeconfig)}).run("doctor", "-o", "json")
+    if not result.stdout:
+        assert result.code == 1, result
+        return {"api"}
+    failed = {each["check"] for each in json.loads(result.stdout)["findings"] if each["result"] == "failed"}
+    assert result.code == bool(failed), result
+    return failed
+
+
+async def until_reported(
+    cluster: Cluster,
+    *,
+    doctor: Collection[str] = (),
+    alerting: Collection[str] = (),
+    since: Scrape | None = None,
+    growing: Collection[str] = (),
+) -> None:
+    """Wait until exactly these doctor checks fail and exactly these alerts fire. By default, wait for full health."""
+    deadline = time.monotonic() + TIMEOUT_S
+    while True:
+        found = await asyncio.to_thread(lambda: (failed_checks(cluster), firing_alerts(cluster, since, growing)))
+        if found == (set(doctor), set(alerting)):
+            return
+        assert time.monotonic() < deadline, f"doctor and the alerts report {found}"

@@ -1,0 +1,33 @@
+"""Every failure on the fault tolerance page names a test that exists and checks what is reported."""
+
+from __future__ import annotations
+
+import ast
+import re
+
+from tests.rules.source import ROOT
+from tests.rules.test_threat_model import REFERENCE
+
+PAGE = ROOT / "docs/concepts/fault-tolerance.md"
+
+
+def read_table(second_column: str) -> dict[str, str]:
+    """Return the rows of a table by failure."""
+    pattern = rf"^\| Failure \| {second_column} \|.*\n.*\n((?:\|.*\n)*)"
+    (table,) = re.findall(pattern, PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    return {row.split("|")[1].strip(): row for row in table.splitlines()}
+
+
+def read_test(path: str, name: str) -> str:
+    for node in ast.parse((ROOT / path).read_text(encoding="utf-8")).body:
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == name:
+            return ast.unparse(node)
+    raise AssertionError(f"{path}::{name} does not exist")
+
+
+def test_every_failure_names_a_test_of_doctor_and_the_alerts() -> None:
+    reports = read_table("Report")
+    assert list(reports) == list(read_table("Behavior"))
+    for failure, row in reports.items():
+        tests = [read_test(path, name) for path, name in REFERENCE.findall(row)]
+        assert any("until_reported(" in test for test in tests), failure
