@@ -135,7 +135,7 @@ async def _run_degraded(
         # The operator therefore chooses that moment by restarting.
         retries = not isinstance(error, DatabaseDamagedError)
         console.print_degraded(str(error), web_console, name_server.addresses, zones, retries=retries)
-        waits = [asyncio.create_task(stop.wait())]
+        waits: list[asyncio.Task[object]] = [asyncio.create_task(stop.wait())]
         if retries:
             waits.append(asyncio.create_task(degraded.wait_until_retry()))
         try:

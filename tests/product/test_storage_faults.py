@@ -98,6 +98,15 @@ async def test_full_and_read_only_disks(tmp_path: Path) -> None:
             await up.assert_reported("is full; free up disk space")
             assert "is full; free up disk space" in await up.console_page()
 
+            # After a crash, SQLite's journal files still exist, so the database can be opened.
+            product.kill()
+            up.restart()
+            await up.assert_reported("is full")
+            async with up.connect() as harness:
+                harness.assert_answered([WWW])
+
+            product.stop()
+            disk.fill()  # Closing the database has freed its journal.
             up.restart()
             await up.assert_degraded("is full")
             disk.repair()

@@ -7,6 +7,7 @@ import signal
 from datetime import timedelta
 
 import dns.dnssec
+import dns.exception
 import dns.rdatatype
 import pytest
 
@@ -62,11 +63,11 @@ async def test_signatures_outlast_a_manager_outage_of_fifteen_days(cluster: Clus
 
     served, status = transfer(harness), await until_status(harness, bool)
     keys = served.find_rrset("@", "DNSKEY")
-    signed = served.find_rrset("www", "A"), served.find_rrset("www", "RRSIG", dns.rdatatype.A), {keys.name: keys}
+    records, signatures = served.find_rrset("www", "A"), served.find_rrset("www", "RRSIG", dns.rdatatype.A)
     soon, late = utc_now() + timedelta(days=15), utc_now() + timedelta(days=60)
-    dns.dnssec.validate(*signed, now=soon.timestamp())
-    with pytest.raises(dns.dnssec.ValidationFailure):
-        dns.dnssec.validate(*signed, now=late.timestamp())
+    dns.dnssec.validate(records, signatures, {keys.name: keys}, now=soon.timestamp())
+    with pytest.raises(dns.exception.ValidationFailure):
+        dns.dnssec.validate(records, signatures, {keys.name: keys}, now=late.timestamp())
     assert evaluate_dnssec(ZONE, status, soon).result != "failed"
     assert evaluate_dnssec(ZONE, status, late).result == "failed"
 
