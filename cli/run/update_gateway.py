@@ -66,14 +66,22 @@ async def _run(client: Client, elector: LeaderElector, address: Address, metrics
     gateway = build_update_gateway(client, core)
     task = asyncio.current_task()
     assert task is not None
+    stopping = asyncio.Event()
     for signum in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(signum, task.cancel)
-    async with client, listen_on(gateway, *address), AsyncExitStack() as stack:
+        asyncio.get_running_loop().add_signal_handler(signum, stopping.set)
+
+    async def lead() -> None:
+        for informer in core:
+            await informer.synced.wait()
+        await elector.run(gateway.run)
+
+    async with client, listen_on(gateway, *address) as drain, AsyncExitStack() as stack:
         if metrics is not None:
             await stack.enter_async_context(MetricsServer(*metrics, is_ready=gateway.ready.is_set))
         async with asyncio.TaskGroup() as tasks:
             for informer in core:
                 tasks.create_task(informer.run())
-            for informer in core:
-                await informer.synced.wait()
-            await elector.run(gateway.run)
+            tasks.create_task(lead())
+            await stopping.wait()
+            await drain()
+            task.cancel()

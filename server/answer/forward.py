@@ -11,6 +11,7 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing, closing
 from typing import Final
 
+import dns.opcode
 import structlog
 from dns.rcode import Rcode
 
@@ -41,6 +42,9 @@ _MAX_VERIFIED: Final = 4096
 _ALGORITHMS: Final = {each.wire: each for each in TsigAlgorithm}
 _PROCESSED: Final = frozenset({Rcode.NOERROR, Rcode.NXDOMAIN, Rcode.YXDOMAIN, Rcode.YXRRSET, Rcode.NXRRSET})
 _CLIENT_BUCKETS: Final = 1024
+RESTART_WAIT_S: Final = 30.0
+"""How long an update waits for an unreachable gateway. There is only one, so every rollout leaves a gap."""
+_RECONNECT_DELAY_S: Final = 0.5
 _CONNECT_TIMEOUT_S: Final = 2.0
 _RESPONSE_TIMEOUT_S: Final = 120.0
 
@@ -49,8 +53,8 @@ log = structlog.get_logger(__name__)
 
 async def exchange(address: Address, packet: bytes, client: str) -> AsyncGenerator[bytes]:
     """Send a request to a remote gateway over TCP, and yield responses until it closes the connection."""
-    async with asyncio.timeout(_CONNECT_TIMEOUT_S):
-        reader, writer = await asyncio.open_connection(address.host, address.port)
+    is_update = dns.opcode.is_update(int.from_bytes(packet[2:4], "big"))
+    reader, writer = await _connect(address, RESTART_WAIT_S if is_update else 0)
     with closing(writer):
         writer.write(len(packet).to_bytes(2, "big") + packet)
         writer.write_eof()
@@ -61,6 +65,19 @@ async def exchange(address: Address, packet: bytes, client: str) -> AsyncGenerat
             except EOFError:
                 return
             yield reply
+
+
+async def _connect(address: Address, wait_s: float) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Connect, retrying for `wait_s`. Nothing has been sent yet, so a retry cannot apply an update twice."""
+    deadline = time.monotonic() + wait_s
+    while True:
+        try:
+            async with asyncio.timeout(_CONNECT_TIMEOUT_S):
+                return await asyncio.open_connection(address.host, address.port)
+        except OSError:
+            if time.monotonic() >= deadline:
+                raise
+        await asyncio.sleep(_RECONNECT_DELAY_S)
 
 
 class UpdateForwarder:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import AsyncGenerator
+from contextlib import aclosing
 from functools import partial
 
 import dns.message
@@ -43,12 +44,37 @@ async def test_stalled_gateway_gets_a_bounded_number_of_signed_updates(monkeypat
         assert [*await stalled, await updater.send()] == ["NOERROR"] * 4
 
 
-async def test_unreachable_gateway_fails_only_updates() -> None:
+async def test_unreachable_gateway_fails_only_updates(monkeypatch: pytest.MonkeyPatch) -> None:
     gateway = partial(exchange, Address("127.0.0.1", free_port()))
     async with run_server(ServerConfig((ANY_PORT,), update_gateway=gateway)) as server:
         updater = Updater(server.ports[0], "example.test", KEY)
+        monkeypatch.setattr("server.answer.forward.RESTART_WAIT_S", 600)
+        assert await query_rdata(server, "example.test", "SOA") == "REFUSED", "a query must not wait"
+        monkeypatch.setattr("server.answer.forward.RESTART_WAIT_S", 0.01)
         assert await updater.send_wire(updater.build().to_wire()) == "SERVFAIL"
-        assert await query_rdata(server, "example.test", "SOA") == "REFUSED"
+
+
+async def test_update_waits_for_a_gateway_that_restarts(monkeypatch: pytest.MonkeyPatch) -> None:
+    port, refused, connect = free_port(), asyncio.Event(), asyncio.open_connection
+
+    async def observe_refusal(host: str, target: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        try:
+            return await connect(host, target)
+        except ConnectionRefusedError:
+            refused.set()
+            raise
+
+    async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(await reader.read())
+        writer.close()
+
+    monkeypatch.setattr(asyncio, "open_connection", observe_refusal)
+    wire = Updater(port, "example.test", KEY).build().to_wire()
+    async with aclosing(exchange(Address("127.0.0.1", port), wire, "192.0.2.1")) as replies:
+        reply = asyncio.ensure_future(anext(replies))
+        await refused.wait()
+        async with await asyncio.start_server(echo, "127.0.0.1", port):
+            assert await reply == wire
 
 
 async def accept_only_key(packet: bytes, client: str) -> AsyncGenerator[bytes]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import aclosing, asynccontextmanager, closing, suppress
 from typing import Any, Final, cast
 
@@ -13,6 +13,7 @@ from controllers.apps.update.gateway import UpdateGateway
 MAX_REQUESTS: Final = 512
 """The limit on open connections, and separately on unanswered datagrams."""
 IDLE_TIMEOUT_S: Final = 10.0
+DRAIN_TIMEOUT_S: Final = 10.0
 
 
 class _Listener(asyncio.DatagramProtocol):
@@ -67,16 +68,26 @@ def _start(tasks: set[asyncio.Task[None]], work: Coroutine[None, None, None]) ->
 
 
 @asynccontextmanager
-async def listen(gateway: UpdateGateway, host: str | None, port: int) -> AsyncIterator[None]:
-    """Serve UDP and TCP on one address, or on all if `host` is None. Raises OSError."""
+async def listen(gateway: UpdateGateway, host: str | None, port: int) -> AsyncIterator[Callable[[], Awaitable[None]]]:
+    """Serve UDP and TCP on one address, or on all if `host` is None. Raises OSError.
+
+    Yields a function that refuses new connections and waits up to DRAIN_TIMEOUT_S for the requests in progress.
+    """
     listener, loop = _Listener(gateway), asyncio.get_running_loop()
     address = (host or ("::" if socket.has_dualstack_ipv6() else "0.0.0.0"), port)
     with (
-        closing(await asyncio.start_server(listener.accept, host, port, backlog=MAX_REQUESTS)),
+        closing(await asyncio.start_server(listener.accept, host, port, backlog=MAX_REQUESTS)) as server,
         closing((await loop.create_datagram_endpoint(lambda: listener, address))[0]),
     ):
+
+        async def drain() -> None:
+            server.close()
+            await asyncio.sleep(0)  # A connection that was just accepted gets its task.
+            if pending := listener.datagrams | listener.connections:
+                await asyncio.wait(pending, timeout=DRAIN_TIMEOUT_S)
+
         try:
-            yield
+            yield drain
         finally:
             tasks = listener.datagrams | listener.connections
             for task in tasks:

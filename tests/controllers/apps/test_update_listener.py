@@ -1,0 +1,42 @@
+"""A gateway that stops first answers the requests that it has accepted."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import closing
+from typing import cast
+
+import pytest
+
+from controllers.apps.update.gateway import UpdateGateway
+from controllers.apps.update.listener import listen
+from tools.ports import free_port
+
+
+class SlowGateway:
+    def __init__(self) -> None:
+        self.received, self.may_answer = asyncio.Event(), asyncio.Event()
+
+    async def handle(self, wire: bytes, client: str) -> AsyncGenerator[bytes]:
+        self.received.set()
+        await self.may_answer.wait()
+        yield wire
+
+
+async def test_drain_refuses_new_connections_and_waits_for_requests() -> None:
+    gateway, port = SlowGateway(), free_port()
+    async with listen(cast(UpdateGateway, gateway), "127.0.0.1", port) as drain:
+        reader, writer = await asyncio.open_connection("127.0.0.1", port)
+        with closing(writer):
+            writer.write(b"\x00\x01x")
+            writer.write_eof()
+            await gateway.received.wait()
+            draining = asyncio.ensure_future(drain())
+            await asyncio.sleep(0)
+            with pytest.raises(ConnectionRefusedError):
+                await asyncio.open_connection("127.0.0.1", port)
+            assert not draining.done()
+            gateway.may_answer.set()
+            await draining
+            assert await reader.read() == b"\x00\x01x"
