@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# Build with `docker build --target manager .` or `docker build --target server .`
+# Build with `docker build --target TARGET .`. The chart uses the targets manager and server; standalone runs `dns-api up`.
 
 # Any Debian 13 image that provides `python` with the venv module.
 ARG BASE_IMAGE=docker.io/library/python:3.13-slim-trixie
@@ -18,14 +18,26 @@ ENV PATH=$PATH:/opt/uv/bin \
     UV_NO_CACHE=1 \
     UV_PYTHON=/opt/dns-api/bin/python
 
-FROM installer AS build
+# The native data plane has its own stage, so that a change to Python code does not compile it again.
+FROM ${BASE_IMAGE} AS native
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends cargo rustc gcc libc6-dev \
     && rm -rf /var/lib/apt/lists/*
+WORKDIR /source/native
+# Building an empty library first gives the crates that it depends on their own layer.
+COPY server/native/Cargo.toml server/native/Cargo.lock ./
+RUN mkdir src && touch src/lib.rs && cargo build --release --locked
+COPY server/_native.pyi ../
+COPY server/native/src src
+RUN touch src/lib.rs && cargo build --release --locked
+
+# Without cargo, the package installs without the extension. The extension belongs next to its type stub.
+FROM installer AS build
 COPY . .
-# The native data plane is optional for pip but required in the images.
+COPY --from=native /source/native/target/release/lib_native.so /_native.abi3.so
 RUN uv pip install --no-deps --prefix /product . \
-    && ls /product/lib/python*/site-packages/dns_api/server/_native*.so
+    && stub=$(find /product -name _native.pyi) \
+    && cp /_native.abi3.so "${stub%/*}/"
 
 # Dependencies have their own layers, so a source change neither rebuilds nor pulls them again.
 FROM installer AS server-packages
@@ -54,8 +66,21 @@ COPY --from=build /product /opt/dns-api
 EXPOSE 5353/udp 5353/tcp 8080/tcp
 CMD ["server", "--listen", ":5353", "--http", ":8080"]
 
-FROM runtime AS manager
+FROM runtime AS complete
 COPY --from=manager-packages /opt/dns-api /opt/dns-api
 COPY --from=build /product /opt/dns-api
+
+FROM complete AS standalone
+# A new volume gets the owner and mode of the directory in the image.
+USER root
+RUN install --directory --owner=65532 --group=65532 --mode=700 /var/lib/dns-api
+USER 65532:65532
+VOLUME /var/lib/dns-api
+# Commands that are run in the container use this file to reach the API.
+ENV KUBECONFIG=/var/lib/dns-api/kubeconfig
+EXPOSE 5353/udp 5353/tcp
+CMD ["up", "--data-dir", "/var/lib/dns-api", "--dns", ":5353"]
+
+FROM complete AS manager
 EXPOSE 9443/tcp 8080/tcp
 CMD ["manager"]

@@ -154,8 +154,12 @@ docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
 	@$(BIN)/python -m mkdocs build --strict
 
 .PHONY: test-images
-test-images: tools ## Build both images with buildah and run their entry points (needs root)
-	@tools/test-images $(BIN)/python
+test-images: tools ## Build the images with buildah and run their entry points (needs root)
+	@tools/build-images server,manager,standalone $(BIN)/python -m pytest -q -p no:cacheprovider tests/images/check_images.py
+
+.PHONY: test-pods
+test-pods: $(PRODUCT) tools ## Run the chart as pods on a one-node cluster; accepts TESTS and KEEP=1 (needs root and Go)
+	@$(BIN)/python -m tests.pods $(if $(KEEP),--keep) $(TESTS)
 
 lint: setup ## Check style, types and import layers
 	@echo "==> ruff"

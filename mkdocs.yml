@@ -82,6 +82,7 @@ nav:
 - Development:
   - development/writing-a-provider.md
   - development/real-kubernetes.md
+  - development/real-pods.md
   - development/zone-store.md
   - development/performance-notes.md
   - Design decisions: adr/README.md

@@ -1,7 +1,7 @@
 """Run etcd, kube-apiserver and kube-controller-manager for tests and benchmarks.
 
 Unlike the embedded API server, this has RBAC, API aggregation and audit logging. There is no kubelet, so no pods
-run and tests must publish Service endpoints themselves.
+run and tests must publish Service endpoints themselves. `tools.node` adds what pods need.
 """
 
 from __future__ import annotations
@@ -47,6 +47,9 @@ AUDIT_POLICY: Final = {
 class ControlPlane:
     """A restartable control plane with binaries in `programs` and state in `folder`. All methods block."""
 
+    serving_names: tuple[str, ...] = (HOST,)
+    """The names and addresses in the API server's certificate."""
+
     def __init__(self, programs: Path, folder: Path, audit_log: Path | None = None) -> None:
         self.folder = folder
         self.audit_log = audit_log or folder / "audit.log"
@@ -63,7 +66,7 @@ class ControlPlane:
             [programs / "kube-apiserver", *self._api_args(), *_feature_gates(programs / "etcd")],
             folder / "kube-apiserver.log",
         )
-        controllers = [f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}", "--secure-port=0"]
+        controllers = [f"--kubeconfig={self.kubeconfig}", *self._controller_args(), "--secure-port=0"]
         self.controllers = ManagedProcess(
             [programs / "kube-controller-manager", *controllers, "--leader-elect=false"],
             folder / "kube-controller-manager.log",
@@ -168,7 +171,10 @@ class ControlPlane:
         (self.folder / "audit-policy.yaml").write_text(json.dumps(AUDIT_POLICY))
         proxies = CertificateAuthority()
         (self.folder / "front-proxy-ca.crt").write_bytes(proxies.pem)
-        for authority, name, hosts in ((self._authority, "serving", (HOST,)), (proxies, "front-proxy", (PROXY,))):
+        for authority, name, hosts in (
+            (self._authority, "serving", self.serving_names),
+            (proxies, "front-proxy", (PROXY,)),
+        ):
             pair = KeyPairFiles(self.folder / name)
             pair.directory.mkdir()
             authority.write(pair, 2, *hosts)
@@ -183,12 +189,23 @@ class ControlPlane:
             f"--initial-cluster=default={peer_url}",
         ]
 
+    def _controller_args(self) -> Sequence[str]:
+        return [f"--controllers={CONTROLLERS}"]
+
+    def _network_args(self) -> Sequence[str]:
+        """Return the API server flags that depend on whether the cluster runs pods."""
+        return [
+            f"--bind-address={HOST}",
+            "--disable-admission-plugins=ServiceAccount",
+            "--enable-aggregator-routing=true",  # Without kube-proxy, cluster IPs are not routable.
+        ]
+
     def _api_args(self) -> Sequence[str]:
         key = self.folder / "service-account.key"
         return [
             f"--etcd-servers={self._etcd_url}",
             f"--secure-port={self.port}",
-            f"--bind-address={HOST}",
+            *self._network_args(),
             f"--tls-cert-file={self.folder}/serving/tls.crt",
             f"--tls-private-key-file={self.folder}/serving/tls.key",
             f"--token-auth-file={self.folder}/tokens.csv",
@@ -197,7 +214,6 @@ class ControlPlane:
             "--service-account-issuer=https://kubernetes.default.svc",
             "--service-cluster-ip-range=10.0.0.0/24",
             "--authorization-mode=RBAC",
-            "--disable-admission-plugins=ServiceAccount",
             f"--requestheader-client-ca-file={self.folder}/front-proxy-ca.crt",
             f"--requestheader-allowed-names={PROXY}",
             "--requestheader-username-headers=X-Remote-User",
@@ -205,7 +221,6 @@ class ControlPlane:
             "--requestheader-extra-headers-prefix=X-Remote-Extra-",
             f"--proxy-client-cert-file={self.folder}/front-proxy/tls.crt",
             f"--proxy-client-key-file={self.folder}/front-proxy/tls.key",
-            "--enable-aggregator-routing=true",  # Without kube-proxy, cluster IPs are not routable.
             f"--audit-policy-file={self.folder}/audit-policy.yaml",
             f"--audit-log-path={self.audit_log}",
         ]

@@ -44,6 +44,25 @@ jobs:
           persist-credentials: false
       - run: make test-wheel TEST_ENV=.venv
 
+  pods:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: helm/kind-action@v1
+        with:
+          cluster_name: kind
+      - name: Install cert-manager, in the version that the tests build without kind
+        run: |
+          version=$(awk '$1 == "github.com/cert-manager/cert-manager" {print $2}' tools/cert-manager/go.mod)
+          helm install cert-manager oci://quay.io/jetstack/charts/cert-manager --version "$version" \
+            --namespace cert-manager --create-namespace --set crds.enabled=true --wait
+      - run: make test-pods KIND_CLUSTER=kind
+      - if: failure()
+        run: kubectl -n dns-api-system logs --selector app.kubernetes.io/name=dns-api --prefix --tail=200
+
   images:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

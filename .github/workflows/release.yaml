@@ -61,7 +61,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          for target in server manager; do
+          for target in server manager standalone; do
             docker build --push --target "$target" \
               --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
               --label "org.opencontainers.image.revision=$GITHUB_SHA" \
@@ -88,7 +88,7 @@ jobs:
           registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,} version=${GITHUB_REF_NAME#v}
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          for image in "$registry"/dns-api-{server,manager}:"$version"; do
+          for image in "$registry"/dns-api-{server,manager,standalone}:"$version"; do
             docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
           done
           sed -i "s|repository: dns-api-|repository: $registry/dns-api-|" helm/values.yaml

@@ -16,11 +16,12 @@ from typing import Any
 import dns.message
 import dns.query
 import pytest
+import yaml
 
 from tests.cli.command import Process, spawn
 from tests.helm.chart import ALL_ENABLED, container, find_object
 from tests.server.threaded_server import ZONES
-from tools.chart import render
+from tools.chart import ROOT, render
 from tools.ports import free_port
 
 # `buildah run` ignores ENTRYPOINT and has no read-only mode, so the image is entered directly.
@@ -28,6 +29,10 @@ ENTER = """
 root=$1 volume=$2 user=$3; shift 3
 mount --bind -o ro "$root" "$root"
 mount --bind -o ro "$volume" "$root/mnt"
+if [ -d "$volume/data" ]; then
+    mount --bind "$volume/data" "$root/var/lib/dns-api"
+    mount --bind "$volume/tmp" "$root/tmp"
+fi
 mount --rbind /dev "$root/dev"
 mount --rbind /proc "$root/proc"
 exec setpriv --no-new-privs chroot --userspec="$user" --groups= "$root" "$@"
@@ -36,19 +41,25 @@ exec setpriv --no-new-privs chroot --userspec="$user" --groups= "$root" "$@"
 
 @dataclass(frozen=True)
 class Image:
-    """A mounted image, its OCI configuration, and a directory that its processes see as /mnt."""
+    """A mounted image, its OCI configuration, and a directory that its processes see as /mnt.
+
+    If that directory contains `data` and `tmp`, they are the writable volumes of compose.yaml.
+    """
 
     root: Path
     config: dict[str, Any]
     volume: Path
 
+    def command(self, *words: str) -> list[str]:
+        """Return a command line that runs a program in the image."""
+        config = self.config
+        enter = ["unshare", "--mount", "sh", "-ec", ENTER, "sh", str(self.root), str(self.volume), config["User"]]
+        return [*enter, "env", "-i", "-C", config["WorkingDir"], *config["Env"], *words]
+
     @contextmanager
     def run(self, *arguments: str) -> Iterator[Process]:
         """Run the default command with extra arguments, then check that SIGTERM stops it cleanly."""
-        config = self.config
-        command = ["unshare", "--mount", "sh", "-ec", ENTER, "sh", str(self.root), str(self.volume), config["User"]]
-        command += ["env", "-i", "-C", config["WorkingDir"], *config["Env"]]
-        command += [*config["Entrypoint"], *config["Cmd"], *arguments]
+        command = self.command(*self.config["Entrypoint"], *self.config["Cmd"], *arguments)
         process = Process(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
         try:
             yield process
@@ -122,3 +133,28 @@ def test_manager_becomes_ready_with_every_provider(image: Image, tmp_path: Path)
         with image.run("--kubeconfig=/mnt/kubeconfig", f"--metrics-listen=127.0.0.1:{port}", *providers) as manager:
             manager.stderr.read_until("caches synced")
             assert get(port, "/readyz")
+
+
+@pytest.mark.parametrize("target", ["standalone"])
+def test_compose_service_keeps_its_zones_in_the_volume(image: Image) -> None:
+    ports = {default: str(free_port()) for default in ("5353", "8053", "8080")}
+    text = re.sub("|".join(ports), lambda match: ports[match[0]], (ROOT / "compose.yaml").read_text())
+    service = yaml.safe_load(text)["services"]["dns-api"]
+    assert [each.partition(":")[2] for each in service["volumes"]] == list(image.config["Volumes"])
+    # A container engine initializes a new volume from the image.
+    subprocess.run(["cp", "-a", image.root / "var/lib/dns-api", image.volume / "data"], check=True)
+    subprocess.run(["install", "-d", "-m", "1777", image.volume / "tmp"], check=True)
+    image.config["Cmd"] = [*service["command"], "--api=127.0.0.1:0"]
+
+    with image.run() as up:
+        up.stdout.read_until("Ctrl-C")
+        subprocess.run(image.command("dns-api", "zone", "create", "example.com"), check=True)
+        (console_url,) = re.findall(r"http://\S+token=\S+", "\n".join(up.stdout.seen))
+        browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+        with browser.open(console_url, timeout=60) as page:
+            assert b"example.com" in page.read()
+
+    with image.run() as up:
+        up.stdout.read_until("Ctrl-C")
+        subprocess.run(image.command(*service["healthcheck"]["test"][1:]), check=True)
+        assert dns.query.udp(dns.message.make_query("example.com.", "SOA"), "127.0.0.1", 30, int(ports["5353"])).answer

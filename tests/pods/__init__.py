@@ -1,0 +1,1 @@
+"""Tests of the Helm chart with real pods. See docs/development/real-pods.md."""

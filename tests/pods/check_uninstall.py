@@ -1,0 +1,33 @@
+"""The last changes to the release: a host port, and `helm uninstall`."""
+
+from __future__ import annotations
+
+from tests.cluster.site import HostedDomain, Site, object_path, wait_until
+from tests.pods.cluster import Cluster
+
+
+def test_host_port_53(cluster: Cluster, site: Site, domain: HostedDomain) -> None:
+    cluster.enforce_pod_security("privileged")
+    server = "providers.hosted.server"
+    cluster.deploy(f"{server}.hostPort=53", f"{server}.replicas=1", f"{server}.service.externalIPs=null")
+    assert "externalIPs" not in cluster.kubectl.json("get", "service/dns-api-server")["spec"]
+    site.wait_for_answer(f"www.{domain.name}", ["192.0.2.1"])
+    assert site.query(f"www.{domain.name}", tcp=True) == ["192.0.2.1"]
+
+
+def test_uninstall_removes_the_programs_and_keeps_the_data(cluster: Cluster, site: Site, domain: HostedDomain) -> None:
+    cluster.helm.ok("uninstall", "dns-api")
+    wait_until(lambda: not cluster.pods(), "the pods to stop")
+
+    kinds = "all,clusterroles,clusterrolebindings,roles,rolebindings,apiservices,validatingwebhookconfigurations"
+    left = cluster.kubectl.json("get", kinds, "--all-namespaces", "--selector=app.kubernetes.io/instance=dns-api")
+    assert [(each["kind"], each["metadata"]["name"]) for each in left["items"]] == []
+    assert "no answer" in site.query(f"www.{domain.name}", tcp=True)
+    for kept in (domain.zone, domain.record("www", "A")):
+        assert "deletionTimestamp" not in site.api.get(object_path(kept))["metadata"]
+    assert site.api.get("/api/v1/namespaces/dns-api-keys/secrets")["items"], "the DNSSEC keys must stay"
+
+    # A webhook or an aggregated API that was left behind would block this.
+    namespace = site.new_namespace("after")
+    site.delete_namespace(namespace)
+    wait_until(lambda: not site.api.exists(f"/api/v1/namespaces/{namespace}"), "a namespace to be deleted")

@@ -1,0 +1,35 @@
+"""Dynamic updates with BIND's nsupdate."""
+
+from __future__ import annotations
+
+import base64
+import secrets
+import subprocess
+
+from tests.cluster.installation import gateway_opt_in
+from tests.cluster.site import HostedDomain, Site, new_object
+
+
+def create_update_key(site: Site, domain: HostedDomain) -> str:
+    """Create an UpdateKey for the whole zone, and return it in the format of `nsupdate -y`."""
+    name, secret = f"key-{secrets.token_hex(3)}", base64.b64encode(secrets.token_bytes(32)).decode()
+    spec = {
+        "zoneRef": {"name": domain.zone["metadata"]["name"]},
+        "secretRef": {"name": name},
+        "names": ["*"],
+        "types": ["A"],
+    }
+    key = new_object(domain.zone["apiVersion"], "UpdateKey", domain.namespace, name, spec=spec)
+    for each in gateway_opt_in(domain.namespace):
+        site.api.apply(each)
+    site.api.create(new_object("v1", "Secret", domain.namespace, name, stringData={"secret": secret}))
+    site.api.create(key)
+    site.api.wait_for(key, "Accepted")
+    return f"hmac-sha256:{name}.{domain.namespace}:{secret}"
+
+
+def nsupdate(site: Site, key: str, update: str) -> str:
+    """Send one update over TCP. Return nsupdate's error message, which is empty on success."""
+    script = f"server {site.dns_host} {site.dns_port}\nupdate {update}\nsend\n"
+    done = subprocess.run(["nsupdate", "-v", "-y", key], input=script, capture_output=True, text=True, check=False)
+    return "" if done.returncode == 0 else f"exit status {done.returncode}: {done.stderr}"

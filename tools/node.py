@@ -1,0 +1,220 @@
+"""Run a one-node Kubernetes cluster with cert-manager: `tools/with-node python -m tools.node LOG_DIRECTORY`.
+
+Prints a line when the cluster is ready, and runs until it is killed. Call `install_programs` first, because the sandbox
+has no network access.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import urllib.error
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import dns.message
+import dns.rcode
+import dns.rdatatype
+import dns.rrset
+
+from tools.conda_tools import PREFIX
+from tools.control_plane import HOST, ControlPlane
+from tools.polling import poll_until
+from tools.process import ROOT, ManagedProcess
+
+KUBERNETES: Final = PREFIX / "bin"
+PROGRAMS: Final = PREFIX / "node"
+DEBIAN_PACKAGES: Final = ("containerd", "runc", "containernetworking-plugins")
+"""Unpacked instead of installed, because they would start a service and conflict with Docker's packages."""
+CERT_MANAGER_SOURCE: Final = ROOT / "tools" / "cert-manager"
+
+# These paths exist only in the sandbox.
+STATE: Final = Path("/var/lib/node")
+STATIC_PODS: Final = STATE / "manifests"
+KUBELET_PID: Final = STATE / "kubelet.pid"
+SOCKET: Final = "/run/containerd/containerd.sock"
+
+ADDRESS: Final = "10.255.255.1"
+"""The node's address, which tools/with-node assigns."""
+API_SERVICE_ADDRESS: Final = "10.0.0.1"
+CLUSTER_DNS_ADDRESS: Final = "10.255.255.53"
+POD_NETWORK: Final = "10.244.0.0/24"
+SANDBOX_IMAGE: Final = "localhost/pause:latest"
+START_TIMEOUT_S: Final = 300.0
+
+CONTAINERD_CONFIG: Final = f"""
+version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "{SANDBOX_IMAGE}"
+restrict_oom_score_adj = true
+disable_apparmor = true
+cni = {{ bin_dir = "{PROGRAMS}/usr/lib/cni", conf_dir = "{STATE}/cni" }}
+"""
+CNI_CONFIG: Final = {
+    "cniVersion": "1.0.0",
+    "name": "pods",
+    "plugins": [
+        {
+            "type": "bridge",
+            "isDefaultGateway": True,
+            "hairpinMode": True,
+            "ipam": {"type": "host-local", "subnet": POD_NETWORK},
+        },
+        {"type": "portmap", "capabilities": {"portMappings": True}},
+    ],
+}
+KUBELET_CONFIG: Final = {
+    "apiVersion": "kubelet.config.k8s.io/v1beta1",
+    "kind": "KubeletConfiguration",
+    "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
+    "authorization": {"mode": "AlwaysAllow"},
+    "cgroupDriver": "cgroupfs",
+    "clusterDNS": [CLUSTER_DNS_ADDRESS],
+    "clusterDomain": "cluster.local",
+    "containerRuntimeEndpoint": f"unix://{SOCKET}",
+    "evictionHard": {"memory.available": "100Mi"},
+    "failSwapOn": False,
+    "imageGCHighThresholdPercent": 100,  # There is no registry to pull a collected image from.
+    "oomScoreAdj": 0,
+    "protectKernelDefaults": True,
+    "resolvConf": "",
+    "staticPodPath": str(STATIC_PODS),
+    "volumePluginDir": f"{STATE}/volume-plugins",
+}
+PROXY_ARGS: Final = (
+    f"--cluster-cidr={POD_NETWORK}",
+    # Zero leaves the host's settings as they are.
+    "--conntrack-max-per-core=0",
+    "--conntrack-tcp-timeout-established=0",
+    "--conntrack-tcp-timeout-close-wait=0",
+    "--oom-score-adj=0",
+)
+
+
+def install_programs() -> None:
+    """Download the container runtime and build cert-manager, unless they are up to date."""
+    if not (PROGRAMS / "usr").exists():
+        print(f"==> {', '.join(DEBIAN_PACKAGES)}", flush=True)
+        PROGRAMS.mkdir(exist_ok=True)
+        subprocess.run(["apt-get", "update", "-qq"], check=True)
+        with tempfile.TemporaryDirectory(dir=PROGRAMS) as folder:
+            subprocess.run(["apt-get", "download", "-qq", *DEBIAN_PACKAGES], cwd=folder, check=True)
+            for package in Path(folder).glob("*.deb"):
+                subprocess.run(["dpkg", "--extract", package, folder], check=True)
+            Path(folder, "usr").rename(PROGRAMS / "usr")
+    print("==> cert-manager", flush=True)
+    # Without optimization, the first build takes half as long. Go skips later builds if nothing has changed.
+    _go("build", "-buildvcs=false", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w", f"-o={PROGRAMS}/cert-manager")
+    module = json.loads(_go("mod", "download", "-json", "github.com/cert-manager/cert-manager"))
+    shutil.copytree(Path(module["Dir"], "deploy/crds"), PROGRAMS / "crds", dirs_exist_ok=True)
+
+
+def _go(*arguments: str) -> str:
+    environment = os.environ | {"CGO_ENABLED": "0"}
+    return subprocess.check_output(["go", *arguments], cwd=CERT_MANAGER_SOURCE, env=environment, text=True)
+
+
+class NodeControlPlane(ControlPlane):
+    """A control plane that pods can reach, with all of its controllers."""
+
+    serving_names = (HOST, ADDRESS, API_SERVICE_ADDRESS)
+
+    def _controller_args(self) -> Sequence[str]:
+        authority = self.folder / "ca.crt"
+        authority.write_bytes(self.ca_pem)
+        return [f"--root-ca-file={authority}", f"--service-account-private-key-file={self.folder}/service-account.key"]
+
+    def _network_args(self) -> Sequence[str]:
+        return [f"--advertise-address={ADDRESS}", "--kubelet-preferred-address-types=InternalIP"]
+
+
+def serve_cluster_dns(plane: ControlPlane) -> None:
+    """Answer queries for SERVICE.NAMESPACE.svc.cluster.local, in place of CoreDNS."""
+    with socket.socket(type=socket.SOCK_DGRAM) as listener:
+        listener.bind((CLUSTER_DNS_ADDRESS, 53))
+        while True:
+            packet, client = listener.recvfrom(4096)
+            response = dns.message.make_response(dns.message.from_wire(packet), recursion_available=True)
+            question = response.question[0]
+            address = _cluster_ip(plane, question.name.to_text())
+            if address is None:
+                response.set_rcode(dns.rcode.NXDOMAIN)
+            elif question.rdtype == dns.rdatatype.A:
+                response.answer.append(dns.rrset.from_text(question.name, 5, "IN", "A", address))
+            listener.sendto(response.to_wire(), client)
+
+
+def _cluster_ip(plane: ControlPlane, name: str) -> str | None:
+    match name.split("."):
+        case [service, namespace, "svc", "cluster", "local", ""]:
+            try:
+                found = plane.request("GET", f"/api/v1/namespaces/{namespace}/services/{service}")
+            except urllib.error.URLError:
+                return None
+            return str(found["spec"]["clusterIP"])
+        case _:
+            return None
+
+
+def _write(path: Path, content: str | Mapping[str, Any]) -> Path:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(content if isinstance(content, str) else json.dumps(content))
+    return path
+
+
+def main(logs: Path) -> None:
+    STATIC_PODS.mkdir(parents=True)
+    os.environ["PATH"] = f"{PROGRAMS}/usr/bin:{PROGRAMS}/usr/sbin:{KUBERNETES}:{os.environ['PATH']}"
+    os.environ["HOME"] = str(STATE)
+    plane = NodeControlPlane(KUBERNETES, STATE)
+    os.environ["KUBECONFIG"] = str(plane.kubeconfig)
+    for process in (plane.etcd, plane.api, plane.controllers):
+        process.log = logs / process.log.name
+
+    def start(program: str | Path, *arguments: str) -> ManagedProcess:
+        process = ManagedProcess([program, *arguments], logs / f"{Path(program).name}.log")
+        process.start()
+        return process
+
+    _write(STATE / "cni/pods.conflist", CNI_CONFIG)
+    containerd = start("containerd", f"--config={_write(STATE / 'containerd.toml', CONTAINERD_CONFIG)}")
+    plane.start()
+    kubeconfig = f"--kubeconfig={plane.kubeconfig}"
+    start("kube-scheduler", kubeconfig, "--leader-elect=false", "--secure-port=0")
+    start("kube-proxy", kubeconfig, *PROXY_ARGS)
+
+    subprocess.run(["ip", "address", "add", CLUSTER_DNS_ADDRESS, "dev", "lo"], check=True)
+    threading.Thread(target=serve_cluster_dns, args=(plane,), daemon=True).start()
+
+    for command in (["create"], ["wait", "--for=condition=Established"]):
+        subprocess.run(["kubectl", *command, "-f", PROGRAMS / "crds"], check=True, stdout=subprocess.DEVNULL)
+    cert_manager = start(PROGRAMS / "cert-manager")
+
+    kubelet_args = (kubeconfig, f"--config={_write(STATE / 'kubelet.json', KUBELET_CONFIG)}", f"--node-ip={ADDRESS}")
+    kubelet = start("kubelet", *kubelet_args)
+
+    def is_node_ready() -> bool:
+        for process in (containerd, cert_manager, kubelet):
+            process.assert_running()
+        return any(not node["spec"].get("taints") for node in plane.request("GET", "/api/v1/nodes")["items"])
+
+    poll_until(is_node_ready, "the node to become ready", START_TIMEOUT_S, interval_s=0.5)
+    print("ready", flush=True)
+
+    # Restart the kubelet when it exits, as systemd would. A test kills it to simulate a reboot.
+    while True:
+        KUBELET_PID.write_text(str(kubelet.pid))
+        os.waitpid(kubelet.pid, 0)
+        kubelet.start()
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))
