@@ -181,7 +181,8 @@ def confirm_blocked_change(tenants: Tenants) -> None:
             tenants.site.api.patch(zone, {"metadata": {"annotations": {"dns.appthrust.io/confirm-change": found[1]}}})
         record = tenants.site.api.get(object_path(last))
         accepted = condition(record, "Accepted")
-        return accepted["observedGeneration"] == record["metadata"]["generation"] and accepted["status"] != "Unknown"
+        is_current = accepted["observedGeneration"] == record["metadata"]["generation"]
+        return bool(is_current and accepted["status"] != "Unknown")
 
     wait_until(is_through, "the change guard to let the large records through", 120)
 

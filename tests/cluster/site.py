@@ -136,7 +136,7 @@ class Api:
             current = self.get(object_path(obj))
             found = condition(current, kind)
             is_current = found.get("observedGeneration") == current["metadata"]["generation"]
-            return is_current and found["status"] == status
+            return bool(is_current and found["status"] == status)
 
         try:
             wait_until(has_status, f"{object_path(obj)} to have {kind}={status}", 120)

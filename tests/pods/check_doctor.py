@@ -6,10 +6,9 @@ import json
 from typing import Final
 
 import pytest
-from kubernetes.utils import parse_quantity
 
 from tests.cluster.site import HostedDomain, Site, collection_path, object_path, wait_until
-from tests.pods.cluster import Cluster
+from tests.pods.cluster import Cluster, memory_limit_bytes
 
 pytestmark = pytest.mark.usefixtures("no_restarts")
 
@@ -55,5 +54,5 @@ def test_memory_does_not_grow_with_the_record_sets(cluster: Cluster, site: Site,
 
 def test_doctor_stops_before_it_exhausts_the_memory_of_the_manager(cluster: Cluster) -> None:
     pod = cluster.pods("manager")[0]
-    limit = parse_quantity(pod["spec"]["containers"][0]["resources"]["limits"]["memory"])
+    limit = memory_limit_bytes(pod)
     assert "MiB of its memory limit" in cluster.exec(pod, "python", "-c", RUN_DOCTOR_WITH_BALLAST, str(limit))

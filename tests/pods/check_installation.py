@@ -7,10 +7,9 @@ import subprocess
 from typing import Final
 
 import pytest
-from kubernetes.utils import parse_quantity
 
 from tests.cluster.site import ApiError, HostedDomain, Site, new_object, object_path, wait_until
-from tests.pods.cluster import COMPONENTS, Cluster
+from tests.pods.cluster import COMPONENTS, Cluster, memory_limit_bytes
 from tests.pods.updates import create_update_key, nsupdate
 from tools.chart import NAMESPACE, Manifest
 
@@ -42,7 +41,7 @@ def test_container_is_confined(cluster: Cluster, component: str) -> None:
     pod = cluster.pods(component)[0]
     script = f"{READ_MEMORY_LIMIT}; cat /proc/1/status; grep ' / ' /proc/mounts"
     limit, *status, root_mount = cluster.exec(pod, "sh", "-c", script).splitlines()
-    assert int(limit) == parse_quantity(pod["spec"]["containers"][0]["resources"]["limits"]["memory"])
+    assert int(limit) == memory_limit_bytes(pod)
     assert {"CapEff:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2", "Uid:" + "\t65532" * 4} <= set(status)
     assert " ro," in root_mount
 

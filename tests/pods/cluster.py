@@ -46,6 +46,11 @@ def on_node(script: str, stdin: str = "") -> str:
     return subprocess.run(command, input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
+def memory_limit_bytes(pod: Manifest) -> int:
+    limit: str = pod["spec"]["containers"][0]["resources"]["limits"]["memory"]
+    return int(limit[:-2]) * {"Mi": 2**20, "Gi": 2**30}[limit[-2:]]
+
+
 def is_ready(pod: Manifest) -> bool:
     return condition(pod, "Ready").get("status") == "True"
 
