@@ -5,13 +5,15 @@ An entry matches by namespace and DNS name, so re-creating or renaming a RecordS
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import ZoneUnitSpec
+from kube.objects import ObjectKey
 
 EVICTED: Final = condition_false(
     Reason.NOT_ALLOWED_BY_ZONE,
@@ -24,10 +26,23 @@ def is_claim_evicted(claim: RecordSet, zone: Zone) -> bool:
     return _is_evicted(zone, _namespaces_of(claim), claim.spec.name, claim.spec.type)
 
 
-def is_item_evicted(item: UnitRecordSet, claim: RecordSet | None, zone: Zone) -> bool:
-    """Return whether the Zone evicts a ZoneUnit item. `claim` is its RecordSet, if that is known."""
-    namespaces = _namespaces_of(claim) if claim is not None else {item.record_set_namespace}
-    return _is_evicted(zone, namespaces, item.name, item.type)
+def evict_items(spec: ZoneUnitSpec, claims: Mapping[ObjectKey, RecordSet], zone: Zone) -> ZoneUnitSpec:
+    """Return a ZoneUnit part with deletion requests for its evicted items, or `spec` itself if it has none.
+
+    `claims` need not contain converged RecordSets, because an evicted RecordSet never converges.
+    """
+    listed = {entry.namespace for entry in zone.spec.evictions or ()}
+    evicted = {}
+    for item in spec.record_sets:
+        claim = claims.get(item.key)
+        namespaces = _namespaces_of(claim) if claim is not None else {item.record_set_namespace}
+        if listed.isdisjoint(namespaces):
+            continue  # Most items of a large zone end here.
+        if _is_evicted(zone, namespaces, item.name, item.type):
+            evicted[item.key] = item.model_copy(update={"allowed": False, "deletion_requested": True})
+    if not evicted:
+        return spec
+    return spec.model_copy(update={"record_sets": tuple(evicted.get(item.key, item) for item in spec.record_sets)})
 
 
 def _namespaces_of(claim: RecordSet) -> set[str]:

@@ -16,7 +16,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, UnitZone, ZoneUnitSpec
-from controllers.core.declaration.eviction import EVICTED, is_claim_evicted, is_item_evicted
+from controllers.core.declaration.eviction import EVICTED, evict_items, is_claim_evicted
 from controllers.core.declaration.grant import GrantUsage, evaluate_record_set_grant
 from controllers.core.declaration.hostname import HostnameIndex
 from controllers.core.declaration.owner import OcclusionIndex, OwnerIndex, find_related, sort_by_age
@@ -138,19 +138,9 @@ def _with_evictions(composition: Composition, inputs: ZoneInputs) -> Composition
         return composition
     claims = {claim.key: claim for claim in inputs.record_sets}
     specs = {unit.spec.part: unit.spec for unit in inputs.units} if composition.parts is None else composition.parts
-    suspects = {entry.namespace for entry in zone.spec.evictions}
-    changed = {}
-    for part, spec in specs.items():
-        # Only a pending RecordSet can be evicted through its labels, because it never converges again.
-        candidates = (item for item in spec.record_sets if item.record_set_namespace in suspects or item.key in claims)
-        evicted = {item.key for item in candidates if is_item_evicted(item, claims.get(item.key), zone)}
-        if evicted:
-            update = {"allowed": False, "deletion_requested": True}
-            items = tuple(item.model_copy(update=update) if item.key in evicted else item for item in spec.record_sets)
-            changed[part] = spec.model_copy(update={"record_sets": items})
-    if not changed or composition.delete_units:
-        return composition
-    return replace(composition, parts={**specs, **changed})
+    parts = {part: evict_items(spec, claims, zone) for part, spec in specs.items()}
+    is_unchanged = all(parts[part] is spec for part, spec in specs.items())
+    return composition if is_unchanged or composition.delete_units else replace(composition, parts=parts)
 
 
 def _with_withdrawals(composition: Composition, inputs: ZoneInputs) -> Composition:
