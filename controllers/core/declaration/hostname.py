@@ -134,6 +134,8 @@ class HostnameIndex:
     def _intruders(self, item: UnitRecordSet) -> Iterator[_Holder]:
         """Yield the records that other granted namespaces have for an item's hostname."""
         tenant = self._tenant(item.key)
+        if tenant == self._zone.meta.namespace:
+            return  # The Zone's own condition warns its owner.
         welcome = (tenant, self._zone.meta.namespace)
         for hostname in self._claimed_hostnames(item):
             holders = sorted(self._current_holders(hostname))

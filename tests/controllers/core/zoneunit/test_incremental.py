@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from controllers.api.condition import ACCEPTED
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitParser, ZoneUnitSpec
@@ -83,7 +84,7 @@ def test_incremental_composition_equals_full_composition(seed: int, monkeypatch:
                 continue
             assert actual.record_results.get(key) == result
             projected[key] = state
-            if result is not None and result.accepted:
+            if result == ACCEPTED:
                 cache.mark_if_converged(claim, actual.current.items.get(key))
         cache.retain(set(cache.pending))
         if actual.parts is not None:
