@@ -17,9 +17,16 @@ PTR: Final = 12
 MINFO: Final = 14
 MX: Final = 15
 TXT: Final = 16
+RP: Final = 17
+AFSDB: Final = 18
+RT: Final = 21
+SIG: Final = 24
+PX: Final = 26
 AAAA: Final = 28
+NXT: Final = 30
 SRV: Final = 33
 NAPTR: Final = 35
+KX: Final = 36
 DNAME: Final = 39
 OPT: Final = 41
 DS: Final = 43
@@ -43,7 +50,9 @@ AXFR: Final = 252
 MAILB: Final = 253
 MAILA: Final = 254
 ANY: Final = 255
+URI: Final = 256
 CAA: Final = 257
+AMTRELAY: Final = 260
 
 NONE: Final = 0
 """A reserved type that never appears in a zone (RFC 6895 section 3.1), used to look up a name's NODATA response."""

@@ -9,14 +9,13 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Final
 
+from zonemodel import rdtype
 from zonemodel.hosted_zone import SIGNER_TYPES, SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to, to_wire
-from zonemodel.rdtype import RRSIG
 from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields
 from zonemodel.rrset import RRset
 
-SOA_CODE: Final = 6
 MAX_INLINE_BYTES: Final = 16 * 1024
 PAGE_TARGET_BYTES: Final = 8 * 1024
 _PAGE_REF_BYTES: Final = 128
@@ -166,7 +165,7 @@ def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
 def decode_wire(code: int, texts: Iterable[str]) -> tuple[bytes, ...]:
     """Decode generated DNSSEC records. Raises ValueError if one is not base64 or lacks its fixed fields."""
     rdatas = tuple(sorted({b64decode(text, validate=True) for text in texts}))
-    if any(len(rdata) < (20 if code == RRSIG else 5) for rdata in rdatas):
+    if any(len(rdata) < (20 if code == rdtype.RRSIG else 5) for rdata in rdatas):
         raise ValueError(f"a record of type {code} is truncated")
     return rdatas
 
@@ -176,7 +175,7 @@ def apex_soa(snapshot: Snapshot) -> RRset:
     soa = snapshot.soa
     numbers = (snapshot.serial, soa.refresh, soa.retry, soa.expire, soa.minimum)
     rdata = to_wire(soa.mname) + to_wire(soa.rname) + b"".join(number.to_bytes(4, "big") for number in numbers)
-    return RRset(to_wire(snapshot.domain_name), SOA_CODE, soa.ttl, (rdata,))
+    return RRset(to_wire(snapshot.domain_name), rdtype.SOA, soa.ttl, (rdata,))
 
 
 def name_server_addresses(snapshot: Snapshot) -> dict[tuple[str, RecordType], RRset]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final, cast
 
@@ -24,8 +25,17 @@ _PLAIN_QUERY: Final = re.compile(
 """A class IN query without TSIG or EDNS options, whose response does not depend on the client."""
 _ADDRESS_RECORDS: Final = (b"\xc0\x0c\0\x01", b"\xc0\x0c\0\x1c")
 
-_Entry = tuple[bytes, bytes, list[int], int, Callable[[WireName], bool] | None]
-"""The header, the records, the zone's query counts, the QTYPE's index in them, and a test for matching names."""
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    """A cached response, without the ID and the question."""
+
+    header: bytes
+    records: bytes
+    query_counts: list[int]
+    qtype_index: int
+    matches: Callable[[WireName], bool] | None
+    """A test for the sibling names that get the same response, if there are any."""
 
 
 class Matcher:
@@ -65,12 +75,12 @@ class CachingMatcher(Matcher):
         if (entry := cache.get(name + rest)) is None:
             siblings = (name[0], name[name[0] + 1 :], rest)
             entry = cache.get(siblings)
-            if not (entry and entry[4] and entry[4](WireName(name))):
+            if not (entry and entry.matches and entry.matches(WireName(name))):
                 if (entry := self._make_entry(packet, end + 4)) is None:
                     return self.responder.respond(packet, client, transport)
-                cache[siblings if entry[4] else name + rest] = entry
-        entry[2][entry[3]] += 1
-        return packet[:2] + entry[0] + packet[12 : end + 4] + entry[1]
+                cache[siblings if entry.matches else name + rest] = entry
+        entry.query_counts[entry.qtype_index] += 1
+        return packet[:2] + entry.header + packet[12 : end + 4] + entry.records
 
     def _make_entry(self, packet: bytes, end: int) -> _Entry | None:
         """Answer a plain query for a loaded zone. Returns None for any other packet."""
@@ -97,7 +107,7 @@ class CachingMatcher(Matcher):
             if (is_negative or reply.startswith(_ADDRESS_RECORDS, end)) and is_unknown(question.name):
                 matches = is_unknown
         slot = rdtype.QTYPE_INDEX.get(packet[end - 4 : end - 2], rdtype.OTHER_QTYPE_INDEX)
-        return reply[2:12], reply[end:], catalog.query_counts[apex], slot, matches
+        return _Entry(reply[2:12], reply[end:], catalog.query_counts[apex], slot, matches)
 
 
 @lru_cache

@@ -87,22 +87,22 @@ _LAYOUTS: Final[dict[int, tuple[int, ...]]] = {
     rdtype.PTR: (_NAME,),
     rdtype.MINFO: (_NAME, _NAME),
     rdtype.MX: (2, _NAME),
-    17: (_NAME, _NAME),  # RP
-    18: (2, _NAME),  # AFSDB
-    21: (2, _NAME),  # RT
-    24: (18, _NAME, _REST),  # SIG
-    26: (2, _NAME, _NAME),  # PX
-    30: (_NAME, _REST),  # NXT
-    33: (6, _NAME),  # SRV
-    35: (4, _STRING, _STRING, _STRING, _NAME),  # NAPTR
-    36: (2, _NAME),  # KX
+    rdtype.RP: (_NAME, _NAME),
+    rdtype.AFSDB: (2, _NAME),
+    rdtype.RT: (2, _NAME),
+    rdtype.SIG: (18, _NAME, _REST),
+    rdtype.PX: (2, _NAME, _NAME),
+    rdtype.NXT: (_NAME, _REST),
+    rdtype.SRV: (6, _NAME),
+    rdtype.NAPTR: (4, _STRING, _STRING, _STRING, _NAME),
+    rdtype.KX: (2, _NAME),
     rdtype.DNAME: (_NAME,),
     rdtype.RRSIG: (18, _NAME, _REST),
 }
 
 _TEXT_TYPES: Final = frozenset({rdtype.TXT, rdtype.SPF})
 _SERVICE_BINDINGS: Final = frozenset({rdtype.SVCB, rdtype.HTTPS})
-_LENIENT_TYPES: Final = frozenset({256, 260})
+_LENIENT_TYPES: Final = frozenset({rdtype.URI, rdtype.AMTRELAY})
 """URI, whose target is arbitrary, and AMTRELAY, which may gain relay types (RFC 8777 section 4.2.3)."""
 
 _FIXED_SIZES: Final = {rdtype.A: 4, rdtype.AAAA: 16}

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from zonemodel import rdtype
 from zonemodel.hosted_zone import SOA, HostedRecordSet, HostedZoneSpec, NameServer, Page, PageRef, Transfer
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.records import RecordType
@@ -19,7 +20,6 @@ from zonemodel.rrset import RRset
 from zonemodel.snapshot import (
     MAX_INLINE_BYTES,
     PAGE_TARGET_BYTES,
-    SOA_CODE,
     MissingPages,
     Snapshot,
     SnapshotError,
@@ -232,10 +232,10 @@ def test_digest_excludes_serial() -> None:
 def test_soa_and_apex_ns_are_generated_from_manifest() -> None:
     found = by_key(inline())
     apex = to_wire(DOMAIN)
-    soa = found[apex, SOA_CODE]
+    soa = found[apex, rdtype.SOA]
     numbers = b"".join(each.to_bytes(4, "big") for each in (7, 7200, 900, 1209600, 300))
     assert soa == RRset(
-        apex, SOA_CODE, 3600, (to_wire("ns1.example.com") + to_wire("hostmaster.example.com") + numbers,)
+        apex, rdtype.SOA, 3600, (to_wire("ns1.example.com") + to_wire("hostmaster.example.com") + numbers,)
     )
     assert set(found[apex, RecordType.NS.code].rdatas) == {to_wire("ns1.example.com"), to_wire("ns2.example.net")}
 

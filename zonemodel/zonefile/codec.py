@@ -13,6 +13,7 @@ import dns.rdataclass
 import dns.rdatatype
 
 from zonemodel.name import WireName, is_within, wire_labels
+from zonemodel.rdtype import CNAME, DNAME, NS, RRSIG, SOA
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.legacy_types import format_rdata
 from zonemodel.zonefile.reader import (
@@ -27,10 +28,7 @@ from zonemodel.zonefile.reader import (
 
 __all__ = ["ZoneFileError", "format_zone_file", "parse_zone_text", "read_zone_file"]
 
-_SOA: Final = 6
-_NS: Final = 2
-_RRSIG: Final = 46
-_SINGLETON_TYPES: Final = {_SOA: "SOA", 5: "CNAME", 39: "DNAME"}
+_SINGLETON_TYPES: Final = {SOA: "SOA", CNAME: "CNAME", DNAME: "DNAME"}
 
 
 def read_zone_file(path: Path, origin: str | None, unparsed: list[UnparsedRecord] | None = None) -> ZoneData:
@@ -93,7 +91,7 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
     if record.ttl_s == rrset.ttl_s:
         return
     min_ttl_s = min(record.ttl_s, rrset.ttl_s)
-    if record.rdtype != _RRSIG:  # each signature has the TTL of the set that it covers (RFC 4034 section 3)
+    if record.rdtype != RRSIG:  # each signature has the TTL of the set that it covers (RFC 4034 section 3)
         kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(record.rdtype))
         detail = f"{_format_name(record.owner)} {kind}"
         warnings.append(
@@ -105,26 +103,51 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
 def _recover_apex(
     sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, unparsed: list[UnparsedRecord]
 ) -> WireName | None:
-    """Find the apex despite invalid SOA records, and skip those at other names. Return None if it is ambiguous."""
-    valid = [owner for owner, rdtype in sets if rdtype == _SOA]
-    owners = valid + [owner for each in unparsed if each.type == "SOA" and (owner := each.owner or explicit_origin)]
-    apex = explicit_origin or next((top for top in owners if all(is_within(each, top) for each in owners)), None)
-    if apex is None or apex not in owners:
-        if not valid and (cause := next((each for each in unparsed if each.type == "SOA" or not sets), None)):
-            raise cause.error
-        return None
-    for owner in valid:
-        if owner != apex:
-            error = sets.pop((owner, _SOA)).location.error(f"an SOA record must be at the origin {_format_name(apex)}")
-            unparsed.append(UnparsedRecord(owner, "SOA", error))
-    return apex
+    """Find the apex despite invalid SOA records, and move the SOA records at other names from `sets` to `unparsed`.
+
+    Returns None if the apex is ambiguous, which `_find_apex` then reports.
+
+    Raises:
+        ZoneFileError: An invalid record is the likely reason why there is no usable SOA record.
+    """
+    valid_owners = [owner for owner, rdtype in sets if rdtype == SOA]
+    invalid_soas = [each for each in unparsed if each.type == "SOA"]
+    owners = list(valid_owners)
+    for record in invalid_soas:
+        owner = record.owner or explicit_origin  # If even the owner is unreadable, assume that it is the origin.
+        if owner is not None:
+            owners.append(owner)
+
+    apex = explicit_origin or _topmost(owners)
+    if apex is not None and apex in owners:
+        for owner in valid_owners:
+            if owner != apex:
+                error = sets.pop((owner, SOA)).location.error(
+                    f"an SOA record must be at the origin {_format_name(apex)}"
+                )
+                unparsed.append(UnparsedRecord(owner, "SOA", error))
+        return apex
+
+    # "The zone has no SOA record" would hide the real mistake. If nothing was parsed, any error can be the cause.
+    causes = invalid_soas if sets else unparsed
+    if causes and not valid_owners:
+        raise causes[0].error
+    return None
+
+
+def _topmost(names: list[WireName]) -> WireName | None:
+    """Return the name that all the others are at or below, if there is one."""
+    for top in names:
+        if all(is_within(each, top) for each in names):
+            return top
+    return None
 
 
 def _find_apex(
     sets: dict[tuple[WireName, int], _MutableRRset], explicit_origin: WireName | None, end: Location
 ) -> WireName:
     """Return the owner of the SOA record, which must be unique and match `explicit_origin` if given."""
-    owners = [(owner, rrset.location) for (owner, rdtype), rrset in sets.items() if rdtype == _SOA]
+    owners = [(owner, rrset.location) for (owner, rdtype), rrset in sets.items() if rdtype == SOA]
     if not owners:
         raise end.error("the zone has no SOA record; exactly one is required (RFC 1035 section 5.2)")
     (owner, first), *others = owners
@@ -166,7 +189,7 @@ def format_zone_file(zone: ZoneData) -> str:
 
 
 def _sort_key(rrset: RRset) -> tuple[list[bytes], int, int]:
-    rank = {_SOA: 0, _NS: 1}.get(rrset.rdtype, 2)
+    rank = {SOA: 0, NS: 1}.get(rrset.rdtype, 2)
     return wire_labels(rrset.owner)[::-1], rank, rrset.rdtype
 
 

@@ -166,7 +166,7 @@ class ZoneInfo(Model):
     type: Annotated[str, Field(description="Type of the zone; full means that Cloudflare is authoritative for it.")]
 
 
-class ZoneData(Model):
+class CloudflareZoneProviderData(Model):
     """Observed state of the Cloudflare zone."""
 
     zone: Annotated[ZoneInfo, Field(description="The zone at Cloudflare.")]
@@ -317,7 +317,9 @@ def provider_manifest() -> dict[str, Any]:
         zone=ZoneContract(
             schemas=ZoneSchemas(
                 adoption=payload_schema(ZoneAdoption, "An existing Cloudflare zone to adopt."),
-                status_provider_data=payload_schema(ZoneData, "Observed state of the Cloudflare zone."),
+                status_provider_data=payload_schema(
+                    CloudflareZoneProviderData, "Observed state of the Cloudflare zone."
+                ),
             )
         ),
         record_set=RecordSetContract(

@@ -50,7 +50,7 @@ class ServerData(Model):
     serial: Annotated[int | None, Field(ge=0, description="SOA serial returned by the server.")] = None
 
 
-class ZoneData(Model):
+class ExternalZoneProviderData(Model):
     """Observed state of an external zone."""
 
     servers: Annotated[
@@ -83,7 +83,7 @@ def provider_manifest() -> dict[str, Any]:
         zone=ZoneContract(
             schemas=ZoneSchemas(
                 adoption=empty_payload_schema("Must be empty. The external provider does not adopt zones."),
-                status_provider_data=payload_schema(ZoneData, "Observed state of an external zone."),
+                status_provider_data=payload_schema(ExternalZoneProviderData, "Observed state of an external zone."),
             )
         ),
         record_set=RecordSetContract(

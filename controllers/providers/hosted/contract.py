@@ -80,7 +80,7 @@ ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 _DESCRIPTION: Final = "Serves zones from the built-in authoritative name servers. No cloud account is required."
 
 
-class ZoneData(Model):
+class HostedZoneProviderData(Model):
     """Observed state of a hosted zone."""
 
     hosted_zone: Annotated[
@@ -133,7 +133,7 @@ def provider_manifest() -> dict[str, Any]:
         zone=ZoneContract(
             schemas=ZoneSchemas(
                 adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt zones."),
-                status_provider_data=payload_schema(ZoneData, "Observed state of a hosted zone."),
+                status_provider_data=payload_schema(HostedZoneProviderData, "Observed state of a hosted zone."),
             )
         ),
         record_set=RecordSetContract(

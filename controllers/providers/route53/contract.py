@@ -205,7 +205,7 @@ class ZoneAdoption(Payload):
     ]
 
 
-class ZoneData(Model):
+class Route53ZoneProviderData(Model):
     """Observed state of the hosted zone."""
 
     hosted_zone_id: Annotated[
@@ -510,7 +510,7 @@ def provider_manifest() -> dict[str, Any]:
         zone=ZoneContract(
             schemas=ZoneSchemas(
                 adoption=payload_schema(ZoneAdoption, "An existing hosted zone to adopt."),
-                status_provider_data=payload_schema(ZoneData, "Observed state of the hosted zone."),
+                status_provider_data=payload_schema(Route53ZoneProviderData, "Observed state of the hosted zone."),
             )
         ),
         record_set=RecordSetContract(

@@ -28,7 +28,7 @@ from controllers.providers.external.comparison import (
     lines_to_remove,
     lines_to_set,
 )
-from controllers.providers.external.contract import RecordSetData, ServerData, ZoneData
+from controllers.providers.external.contract import ExternalZoneProviderData, RecordSetData, ServerData
 from controllers.providers.external.parameters import DeletionPolicy, ProbeSettings, evaluate_parameters
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
@@ -90,7 +90,7 @@ def build_unprobed_results(items: Items) -> Results:
 def build_zone_result(ctx: ReconcileContext, accepted: ConditionResult = ACCEPTED) -> ZoneResult:
     if ctx.probe_round is None:
         return ZoneResult(accepted, PROBE_PENDING)
-    data = ZoneData(servers=tuple(_server_data(ctx.probe_round))[:MAX_REPORTED_SERVERS]).dump()
+    data = ExternalZoneProviderData(servers=tuple(_server_data(ctx.probe_round))[:MAX_REPORTED_SERVERS]).dump()
     names = apex_name_servers(ctx.probe_round)
     return ZoneResult(accepted, evaluate_zone_authority(ctx.probe_round), names or None, data=data, deferrable=True)
 
