@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 from math import inf
-from typing import Final
+from typing import Any, Final
 
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnit
@@ -16,7 +16,8 @@ from controllers.probe.round import Server
 from controllers.providers.hosted.alias.controller import AliasPolicy, AliasResolver
 from controllers.providers.hosted.alias.hosted_zones import LoadedZone
 from controllers.providers.hosted.config import Intervals
-from controllers.providers.hosted.dnssec.manager import KeyManager, ZoneKeys
+from controllers.providers.hosted.dnssec.manager import KeyManager
+from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
 from controllers.providers.hosted.zoneunit.publisher import (
     EXPIRATION_ANNOTATION,
@@ -298,7 +299,7 @@ def setup_zone_unit_controller(
     prober: Prober,
     intervals: Intervals,
     dnssec: KeyManager,
-) -> tuple[Controller[ObjectKey], ...]:
+) -> tuple[Controller[Any], ...]:
     """Create the ZoneUnit controller with its DNS probe workers, and register its watches."""
     probed: Channel[ObjectKey] = Channel()
     scheduler = ProbeScheduler("hosted", prober.probe, probed.publish, context.now)

@@ -145,7 +145,7 @@ class Aliases:
             return TIMED_OUT
         rdtype = "AAAA" if ":" in address else "A"
         reply = dns.message.make_response(
-            dns.message.make_query(question.name, question.type), recursion_available=True
+            dns.message.make_query(question.name, dns.rdatatype.RdataType(question.type)), recursion_available=True
         )
         if question.type == dns.rdatatype.from_text(rdtype):
             reply.answer.append(dns.rrset.from_text(f"{question.name}.", 0, "IN", rdtype, address))
