@@ -22,7 +22,7 @@ from controllers.core.declaration.zone_rule import evaluate_and_convert_payload
 from controllers.core.providercontract.conversion import ConversionOutcome, ConversionRequest, Converted
 from controllers.core.zoneunit.guard import GuardedChange
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
-from controllers.core.zoneunit.parts import EMPTY_ZONE_UNIT, MergedZoneUnit, build_item
+from controllers.core.zoneunit.parts import MergedZoneUnit, build_item
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
 from zonemodel.records import RecordType
@@ -114,7 +114,7 @@ class CompositionCache:
         default_factory=dict
     )
     _up_to_date: dict[ObjectKey, CacheKey] = field(default_factory=dict)
-    _merged: MergedZoneUnit = field(default_factory=lambda: EMPTY_ZONE_UNIT)
+    _merged: MergedZoneUnit = field(default_factory=MergedZoneUnit.empty)
     _namespace_labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
     def observe(self, key: ObjectKey, claim: RecordSet | None) -> None:

@@ -46,7 +46,7 @@ from controllers.core.zoneunit.guard import (
     find_changes,
 )
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
-from controllers.core.zoneunit.parts import MergedZoneUnit, assign_parts, item_matches_claim
+from controllers.core.zoneunit.parts import WITHDRAWAL_BYTES, MergedZoneUnit, assign_parts, item_matches_claim
 from controllers.core.zoneunit.replacement import (
     hold_in_accepted_zone,
     hold_in_rejected_zone,
@@ -69,6 +69,7 @@ class Composition:
         blocked: The RecordSets whose changes the guard blocks.
         stale_results: The RecordSets whose provider result belongs to a previous object with the same name.
         held: The RecordSets whose deletion waits for a replacement until `replacement_cutoff` passes it.
+        write_error: The Zone's Programmed result if the API server rejected some of the changes.
     """
 
     current: MergedZoneUnit
@@ -83,6 +84,7 @@ class Composition:
     inventory: WithdrawalInventory = EMPTY_INVENTORY
     stale_results: frozenset[ObjectKey] = frozenset()
     held: frozenset[ObjectKey] = frozenset()
+    write_error: ConditionResult | None = None
 
 
 Results = dict[ObjectKey, ConditionResult]
@@ -283,7 +285,7 @@ def _finish_deletions(draft: Draft, zone_result: ConditionResult | None) -> Comp
     """Return the composition of a draft that only deletes items. The rest of each part stays as it is."""
     units = draft.inputs.units
     parts = None
-    if draft.items != draft.stored.items:
+    if draft.items != draft.stored.items or draft.stored.has_duplicates:
         parts = {unit.spec.part: _with_items(unit.spec, draft) for unit in units}
     return Composition(
         draft.stored,
@@ -296,8 +298,9 @@ def _finish_deletions(draft: Draft, zone_result: ConditionResult | None) -> Comp
 
 
 def _with_items(spec: ZoneUnitSpec, draft: Draft) -> ZoneUnitSpec:
-    """Replace a part's items with their values in the draft, dropping those that are absent."""
-    retained = tuple(draft.items[item.key] for item in spec.record_sets if item.key in draft.items)
+    """Replace a part's items with their values in the draft, dropping those that are absent or have moved."""
+    keys = (item.key for item in spec.record_sets if draft.stored.part_of[item.key] == spec.part)
+    retained = tuple(draft.items[key] for key in keys if key in draft.items)
     return spec.model_copy(update={"record_sets": retained})
 
 
@@ -497,12 +500,14 @@ class _ZoneComposer:
     ) -> dict[int, list[UnitRecordSet]]:
         """Group the items by part. Parts that hold only converged items are reused without reading them."""
         specs = {unit.spec.part: unit.spec for unit in self.draft.inputs.units}
-        changed = {self.current.part_of[key] for key in pending} if self.cache.converged else set(specs)
+        changed = {self.current.part_of[key] for key in pending}
+        if not self.cache.converged or self.current.has_duplicates:
+            changed = set(specs)
         keys = [item.key for part in changed for item in specs[part].record_sets]
         keys += [claim.key for claim in additions]
         items = [self.draft.items[key] for key in dict.fromkeys(keys) if key in self.draft.items]
         unchanged = [specs[part] for part in specs.keys() - changed]
-        return assign_parts(items, self.current.part_of, unchanged)
+        return assign_parts(items, self.draft.stored, unchanged, len(self.draft.inputs.withdrawals) * WITHDRAWAL_BYTES)
 
     def _build_unit_zone(self) -> UnitZone:
         meta, zone_class = self.zone.meta, class_key_of(self.zone)

@@ -313,8 +313,9 @@ class CoreReconciler:
                 blocked_reason=deletion_blocked_reason(inputs),
             )
         guard_result = composition.change_set.blocked_result if composition.change_set is not None else None
+        stuck = guard_result or composition.write_error
         return project_zone(
-            zone, composition.zone_result, inputs.units, (), now, guard_result=guard_result, read_error=self._read_error
+            zone, composition.zone_result, inputs.units, (), now, stuck=stuck, read_error=self._read_error
         )
 
     async def _write_status(

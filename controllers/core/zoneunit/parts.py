@@ -1,6 +1,8 @@
 """Sharding of a zone into ZoneUnit parts, and the combined view of those parts.
 
-An item never moves between parts, so it is never duplicated or missing between two writes.
+An item stays in its part unless an edit makes the part too large. It then moves to a part with a higher number.
+Parts are written from the highest to the lowest, and the highest copy of an item counts, so an interrupted move
+never loses it.
 """
 
 from __future__ import annotations
@@ -8,14 +10,20 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.objects import ObjectKey
-from zonemodel.model import Model, encode_canonical
-from zonemodel.records import RecordBodies, RecordType, body_field
+from zonemodel.model import encode_canonical
+from zonemodel.records import RecordBodies, RecordType
+
+
+class _MeasuredItem(NamedTuple):
+    item: UnitRecordSet
+    result: UnitRecordSetStatus | None
+    size_bytes: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +36,12 @@ class MergedZoneUnit:
     observed_parts: frozenset[int]
     delegations: Mapping[ObjectKey, UnitRecordSet] = field(default_factory=dict)
     units: Sequence[ZoneUnit] = ()
+    _sizes: dict[ObjectKey, _MeasuredItem] = field(default_factory=dict, compare=False, repr=False)
+
+    @classmethod
+    def empty(cls) -> MergedZoneUnit:
+        """Return the view of a zone without ZoneUnits."""
+        return cls({}, {}, {}, frozenset())
 
     def updated(self, units: Sequence[ZoneUnit]) -> tuple[MergedZoneUnit, set[ObjectKey]]:
         """Return the view of `units` and the keys whose item or result may differ. Only changed parts are read."""
@@ -40,11 +54,11 @@ class MergedZoneUnit:
         merged = self._exchange_parts(removed, added, units)
         if self.has_duplicates or merged.has_duplicates:
             # A changed part may share keys with an unchanged one, so all must be read. The highest part wins.
-            return EMPTY_ZONE_UNIT._exchange_parts((), units, units), _mentioned_keys((*self.units, *units))
+            return MergedZoneUnit.empty()._exchange_parts((), units, units), _mentioned_keys((*self.units, *units))
         return merged, {key for key in _mentioned_keys((*removed, *added)) if self._differs_at(key, merged)}
 
     def _exchange_parts(
-        self, removed: Iterable[ZoneUnit], added: Iterable[ZoneUnit], units: Sequence[ZoneUnit]
+        self, removed: Sequence[ZoneUnit], added: Iterable[ZoneUnit], units: Sequence[ZoneUnit]
     ) -> MergedZoneUnit:
         """Return the view of `units`: this one without the content of `removed`, and with that of `added`."""
         items, part_of, results = dict(self.items), dict(self.part_of), dict(self.results)
@@ -65,14 +79,17 @@ class MergedZoneUnit:
             for result in unit.status.record_sets:
                 results[result.key] = result
         observed = [unit.spec.part for unit in units if unit.status.observed_generation == unit.meta.generation]
-        return MergedZoneUnit(items, part_of, results, frozenset(observed), delegations, tuple(units))
+        sizes = dict(self._sizes)
+        for key in _mentioned_keys(removed) - items.keys():
+            sizes.pop(key, None)
+        return MergedZoneUnit(items, part_of, results, frozenset(observed), delegations, tuple(units), sizes)
 
     def _differs_at(self, key: ObjectKey, other: MergedZoneUnit) -> bool:
         return other.items.get(key) is not self.items.get(key) or other.results.get(key) is not self.results.get(key)
 
     @property
     def has_duplicates(self) -> bool:
-        """Whether several parts mention one RecordSet, which can happen after a restore."""
+        """Whether several parts mention one RecordSet, which happens during a move and after a restore."""
         listed = sum(len(unit.spec.record_sets) + len(unit.status.record_sets) for unit in self.units)
         return listed != len(self.items) + len(self.results)
 
@@ -89,18 +106,31 @@ class MergedZoneUnit:
         return [each for each in added if each.new]
 
     def revert(self, spec: ZoneUnitSpec, keys: Collection[ObjectKey]) -> ZoneUnitSpec:
-        """Return `spec` without its changes to the given items."""
-        items = (self.items.get(item.key) if item.key in keys else item for item in spec.record_sets)
-        return spec.model_copy(update={"record_sets": tuple(filter(None, items))}) if keys else spec
+        """Return `spec` without its changes to the given items. Those that were leaving the part stay in it."""
+        if not keys:
+            return spec
+        items = [item for item in spec.record_sets if item.key not in keys]
+        items += [self.items[key] for key in keys if self.part_of.get(key) == spec.part]
+        return spec.model_copy(update={"record_sets": tuple(sorted(items, key=lambda item: item.key))})
+
+    def moved_keys(self, specs: Iterable[ZoneUnitSpec]) -> set[ObjectKey]:
+        """Return the items that writing `specs` would move to another part."""
+        placed = ((item.key, spec.part) for spec in specs for item in spec.record_sets)
+        return {key for key, part in placed if self.part_of.get(key, part) != part}
+
+    def size_bytes(self, item: UnitRecordSet) -> int:
+        """Return the size of an item with its stored result. It is cached, because each edit measures a whole part."""
+        result, measured = self.results.get(item.key), self._sizes.get(item.key)
+        is_cached = measured is not None and measured.item is item and measured.result is result
+        if measured is None or not is_cached:
+            measured = self._sizes[item.key] = _MeasuredItem(item, result, estimate_size_bytes(item, result))
+        return measured.size_bytes
 
     def is_deleted(self, key: ObjectKey) -> bool:
         """Return whether the provider has observed the item's deletion request and removed its result."""
         return (
             self.items[key].deletion_requested and key not in self.results and self.part_of[key] in self.observed_parts
         )
-
-
-EMPTY_ZONE_UNIT: Final = MergedZoneUnit({}, {}, {}, frozenset())
 
 
 def _mentioned_keys(units: Iterable[ZoneUnit]) -> set[ObjectKey]:
@@ -142,53 +172,79 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
 
 
 MAX_PART_BYTES: Final = 700 * 1024
-MAX_SHARED_PART_BYTES: Final = 1024 * 1024
-"""The size to which a part may grow to keep the types of a name together, so that one write can replace them all."""
+"""The size up to which a part takes new names."""
+MAX_SHARED_PART_BYTES: Final = 900 * 1024
+"""The size up to which a part takes further types of its names, so that one write can replace them all."""
+MAX_GROWN_PART_BYTES: Final = 1024 * 1024
+"""The size up to which edits may grow a part. The rest of etcd's 1.5 MiB is left for error messages and provider state."""
 MAX_PART_ITEMS: Final = 128
 """The API server and every watcher process a whole part for each edit. A part that is already larger stays valid."""
+WITHDRAWAL_BYTES: Final = 3 * 1024
+"""The room in part 0 for one withdrawal, with its result and managedFields."""
 
-# Fixed JSON overhead per item: spec keys, a result with two conditions, and the managedFields of both.
-_SPEC_BYTES: Final = 160
-_RESULT_BYTES: Final = 420
-_MANAGED_FIELDS_BYTES: Final = 760
-_FIXED_BYTES: Final = _SPEC_BYTES + _RESULT_BYTES + _MANAGED_FIELDS_BYTES
+_RESULT_BYTES: Final = 420  # A result with two conditions, without the RecordSet's namespace and name.
+_MANAGED_FIELDS_BYTES: Final = 760  # The fixed field names of an item and its result.
+_ESCAPED_BY_GO: Final = tuple(character.encode() for character in "<>&\u2028\u2029")
+
+
+def estimate_size_bytes(item: UnitRecordSet, result: UnitRecordSetStatus | None = None) -> int:
+    """Return the bytes that an item occupies in etcd, including its result and their managedFields.
+
+    The item and `result` are measured. A missing result, and managedFields, are estimated.
+    """
+    key_bytes = len(item.record_set_namespace) + len(item.record_set_name)
+    result_bytes = _RESULT_BYTES + key_bytes
+    free_form = [item.options, item.adoption]
+    if result is not None:
+        result_bytes = max(result_bytes, _stored_bytes(result.dump()))
+        if result.provider is not None:
+            free_form.append(result.provider.dump())
+    # managedFields repeats the key for the item and for the result, and every field name of a free-form object.
+    managed_bytes = _MANAGED_FIELDS_BYTES + 2 * key_bytes + sum(_stored_bytes(each) for each in free_form if each)
+    return _stored_bytes(item.dump()) + result_bytes + managed_bytes
+
+
+def _stored_bytes(value: object) -> int:
+    """Return the size of a value as kube-apiserver encodes it. Go writes five characters as six-byte escapes."""
+    encoded = encode_canonical(value)
+    return len(encoded) + sum(encoded.count(character) * (6 - len(character)) for character in _ESCAPED_BY_GO)
 
 
 def assign_parts(
-    items: Iterable[UnitRecordSet], current: Mapping[ObjectKey, int], unchanged: Iterable[ZoneUnitSpec] = ()
+    items: Iterable[UnitRecordSet],
+    stored: MergedZoneUnit,
+    unchanged: Iterable[ZoneUnitSpec] = (),
+    reserved_bytes: int = 0,
 ) -> dict[int, list[UnitRecordSet]]:
-    """Group items by part number. Existing items stay in their `current` part and new ones are placed first-fit.
+    """Group items by part number. Existing items stay in their part if they fit, and new ones are placed first-fit.
 
-    `items` omits the content of the `unchanged` parts. Empty parts are omitted from the result, except part 0.
+    `items` omits the content of the `unchanged` parts. `reserved_bytes` is the room that part 0 needs for other
+    content. Empty parts are omitted from the result, except part 0.
     """
-    layout = _Layout()
+    layout = _Layout(stored, reserved_bytes)
     additions = []
     for item in items:
-        if item.key in current:
-            layout.add(current[item.key], item)
+        if item.key in stored.part_of:
+            layout.add(stored.part_of[item.key], item)
         else:
             additions.append(item)
     for spec in unchanged:
         if spec.record_sets:
             layout.parts[spec.part] = list(spec.record_sets)
+    for part in sorted(layout.changed, reverse=True):
+        layout.split(part)
     layout.place(additions)
     for part in layout.changed:
         layout.parts[part].sort(key=lambda item: item.key)
     return dict(sorted(layout.parts.items()))
 
 
-def estimate_size_bytes(item: UnitRecordSet) -> int:
-    """Estimate the JSON size of an item, including its result and managedFields."""
-    body = getattr(item, body_field(item.type, item))
-    payload = len(body.model_dump_json() if isinstance(body, Model) else encode_canonical(body)) if body else 0
-    opaque = sum(len(str(entry)) for entry in (item.options, item.adoption) if entry)
-    return _FIXED_BYTES + len(item.record_set_namespace) + len(item.record_set_name) + len(item.name) + payload + opaque
-
-
 @dataclass(slots=True)
 class _Layout:
-    """The items of each part while new ones are being placed. A part is measured only when it is a candidate."""
+    """The items of each part while they are being placed. A part is measured only when something may be added to it."""
 
+    stored: MergedZoneUnit
+    reserved_bytes: int
     parts: dict[int, list[UnitRecordSet]] = field(default_factory=lambda: {0: []})
     changed: set[int] = field(default_factory=set)
     _used_bytes: dict[int, int] = field(default_factory=dict)
@@ -197,38 +253,58 @@ class _Layout:
         self.parts.setdefault(part, []).append(item)
         self.changed.add(part)
         if part in self._used_bytes:
-            self._used_bytes[part] += estimate_size_bytes(item)
+            self._used_bytes[part] += self._size_bytes(item)
+
+    def split(self, part: int) -> None:
+        """Move edited items out of a part, largest first, until it fits.
+
+        Other items stay, so an item that no part can hold fails alone, and its previous version is not affected.
+        """
+        edited = [item for item in self.parts[part] if self._is_edited(item)]
+        for item in sorted(edited, key=self._size_bytes, reverse=True):
+            if len(self.parts[part]) == 1 or self._measure(part) <= MAX_GROWN_PART_BYTES:
+                return
+            self.parts[part] = [other for other in self.parts[part] if other is not item]
+            self._used_bytes[part] -= self._size_bytes(item)
+            self.add(self._first_fit(item, lowest=part + 1), item)
 
     def place(self, additions: Sequence[UnitRecordSet]) -> None:
-        """Add each item to the part that already has its name, or else to the first part with room."""
+        """Add each new item to the highest part that has its name, or else to the first part with room."""
         if not additions:
             return
-        names = {item.name for item in additions}
-        shared: dict[str, int] = {}
-        vacated: dict[str, int] = {}
-        for part in sorted(self.parts):
-            for item in self.parts[part]:
-                if item.name in names:
-                    shared[item.name] = part
-                    if item.deletion_requested:
-                        vacated.setdefault(item.name, part)
+        part_of_name = {item.name: part for part in sorted(self.parts) for item in self.parts[part]}
+        vacated = {item.name for part in self.changed for item in self.parts[part] if item.deletion_requested}
         for item in additions:
-            # A replacement joins the part of the item that it replaces, even a full one, so that one write carries
-            # both. Of several, it joins the one that is written first, so that its rejection can still stop the others.
-            part = vacated[item.name] if item.name in vacated else self._select_part(item, shared.get(item.name))
+            part = part_of_name.get(item.name)
+            if part is None:
+                part = self._first_fit(item, lowest=0)
+            elif not self._has_room(
+                part, item, MAX_GROWN_PART_BYTES if item.name in vacated else MAX_SHARED_PART_BYTES
+            ):
+                # A higher part is written first, so a rejected replacement can still stop the deletion that it needs.
+                part = self._first_fit(item, lowest=part + 1)
             self.add(part, item)
-            shared[item.name] = part
+            part_of_name[item.name] = part
 
-    def _select_part(self, item: UnitRecordSet, shared: int | None) -> int:
-        size_bytes = estimate_size_bytes(item)
-        if shared is not None and self._measure(shared) + size_bytes <= MAX_SHARED_PART_BYTES:
-            return shared
+    def _is_edited(self, item: UnitRecordSet) -> bool:
+        return item is not self.stored.items[item.key] and item.allowed and not item.deletion_requested
+
+    def _first_fit(self, item: UnitRecordSet, lowest: int) -> int:
+        """Return the first existing part from `lowest` up that has room for an item, or else the first unused number."""
         for part in sorted(self.parts):
-            if len(self.parts[part]) < MAX_PART_ITEMS and self._measure(part) + size_bytes <= MAX_PART_BYTES:
+            is_candidate = part >= lowest and len(self.parts[part]) < MAX_PART_ITEMS
+            if is_candidate and self._has_room(part, item, MAX_PART_BYTES):
                 return part
-        return next(part for part in count() if part not in self.parts)
+        return next(part for part in count(lowest) if part not in self.parts)
+
+    def _has_room(self, part: int, item: UnitRecordSet, limit_bytes: int) -> bool:
+        return self._measure(part) + self._size_bytes(item) <= limit_bytes
 
     def _measure(self, part: int) -> int:
         if part not in self._used_bytes:
-            self._used_bytes[part] = sum(map(estimate_size_bytes, self.parts[part]))
+            reserved_bytes = self.reserved_bytes if part == 0 else 0
+            self._used_bytes[part] = reserved_bytes + sum(map(self._size_bytes, self.parts[part]))
         return self._used_bytes[part]
+
+    def _size_bytes(self, item: UnitRecordSet) -> int:
+        return self.stored.size_bytes(item)

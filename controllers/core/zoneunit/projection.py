@@ -150,7 +150,7 @@ def project_zone(
     remaining: Iterable[ObjectKey],
     now: str,
     *,
-    guard_result: ConditionResult | None = None,
+    stuck: ConditionResult | None = None,
     withdrawals: Iterable[ObjectKey] = (),
     blocked_reason: str = "",
     read_error: str = "",
@@ -158,7 +158,7 @@ def project_zone(
     """Return a Zone's desired status.
 
     For a terminating Zone, `remaining` RecordSets, `withdrawals` and `blocked_reason` explain what deletion is
-    waiting for. `guard_result` is set while the change guard blocks a change. A `read_error` means that the
+    waiting for. `stuck` is the Programmed result while some changes cannot reach the provider. A `read_error` means that the
     inputs may be stale, so the Zone is not reported as Programmed.
     """
     generation = zone.meta.generation
@@ -172,8 +172,8 @@ def project_zone(
     has_records = unit is not None or is_accepted
     if zone.deleting:
         desired.append(_deletion_condition(zone, remaining, withdrawals, reported, blocked_reason))
-    elif guard_result is not None:
-        desired.append(build_condition(ConditionType.PROGRAMMED, guard_result, generation))
+    elif stuck is not None:
+        desired.append(build_condition(ConditionType.PROGRAMMED, stuck, generation))
     elif has_records:
         desired.append(_zone_programmed(zone, unit, reported, is_accepted=is_accepted, read_error=read_error))
 

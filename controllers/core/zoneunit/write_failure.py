@@ -7,14 +7,16 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from controllers.api.condition import Reason, condition_unknown
+from controllers.api.condition import Reason, condition_false, condition_unknown
 from controllers.api.replacement import Replacement
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.parts import estimate_size_bytes
+from controllers.core.zoneunit.projection import MAX_LISTED_CLAIMS
 from controllers.core.zoneunit.replacement import awaiting_replacement
 from kube.errors import KubeError, TooLarge
 from kube.objects import ObjectKey
+from kube.text import format_list
 
 _ITEM_INDEX: Final = re.compile(r"spec\.recordSets\[(\d+)\]")
 
@@ -77,12 +79,14 @@ def apply_finalizer_failures(composition: Composition, finalizer_failures: Mappi
 
 
 def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:
-    """Report ReconcileError on the claims whose changes could not be written to the ZoneUnit."""
+    """Report ReconcileError on the claims whose changes could not be written, and on their Zone."""
     results, zone_result = dict(composition.record_results), composition.zone_result
     parts = composition.parts or {}
     replacements = composition.current.find_started_replacements(parts.values())
+    stuck: set[ObjectKey] = set()
     for part, failure in write_failures.items():
         unwritten = results.keys() & failure.unwritten_claims(parts[part].record_sets)
+        stuck |= unwritten
         for key in unwritten:
             results[key] = condition_unknown(Reason.RECONCILE_ERROR, failure.message_for(key))
         # A replaced RecordSet is not at fault. It names its replacement, preferably one that the API server named.
@@ -92,7 +96,11 @@ def apply_write_failures(composition: Composition, write_failures: Mapping[int, 
                 results[key] = awaiting_replacement(blockers[key])
     if 0 in write_failures and not write_failures[0].has_stored_zone(parts[0]):
         zone_result = condition_unknown(Reason.RECONCILE_ERROR, write_failures[0].message)
-    return replace(composition, record_results=results, zone_result=zone_result)
+    message = write_failures[min(write_failures)].message
+    if stuck:
+        message = f"Cannot store the changes to RecordSet {format_list(sorted(stuck), MAX_LISTED_CLAIMS)}. {message}"
+    write_error = condition_false(Reason.RECONCILE_ERROR, message)
+    return replace(composition, record_results=results, zone_result=zone_result, write_error=write_error)
 
 
 def blocked_members(replacements: Iterable[Replacement], failed: Collection[ObjectKey]) -> dict[ObjectKey, ObjectKey]:

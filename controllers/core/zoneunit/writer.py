@@ -78,6 +78,7 @@ class _PartWrites:
 
     Attributes:
         replacements: The replacements that the pass starts. Each is written completely or not at all.
+        moved: The items that the pass moves to another part.
         needs_mark: Whether a change spans several parts, so that providers must wait until all are written.
         marked: The parts that have the write-in-progress annotation.
         unwritten: The RecordSets whose changes have been rejected so far.
@@ -86,6 +87,7 @@ class _PartWrites:
     inputs: ZoneInputs
     current: MergedZoneUnit
     replacements: list[Replacement]
+    moved: set[ObjectKey]
     needs_mark: bool
     marked: set[ObjectKey]
     unwritten: set[ObjectKey] = field(default_factory=set)
@@ -94,8 +96,9 @@ class _PartWrites:
         return next((unit for unit in self.inputs.units if unit.spec.part == part), None)
 
     def without_blocked(self, spec: ZoneUnitSpec, failed: Collection[ObjectKey]) -> ZoneUnitSpec:
-        """Return `spec` without the replacements that need a `failed` item."""
-        return self.current.revert(spec, blocked_members(self.replacements, failed))
+        """Return `spec` without the replacements and moves that need a `failed` item."""
+        blocked = {*blocked_members(self.replacements, failed), *self.moved.intersection(failed)}
+        return self.current.revert(spec, blocked)
 
 
 class ZoneUnitWriter:
@@ -151,10 +154,11 @@ class ZoneUnitWriter:
         """Create and update parts, then prune unneeded ones. Return the rejected writes by part number."""
         changed = _changed_specs(inputs, composition)
         replacements = composition.current.find_started_replacements(changed)
-        needs_mark = _spans_parts(inputs, composition, changed, replacements)
+        moved = composition.current.moved_keys(changed)
+        needs_mark = bool(moved) or _spans_parts(inputs, composition, changed, replacements)
         # A mark that an interrupted pass left behind is removed at the end of this one.
         marked = {unit.key for unit in inputs.units if WRITE_IN_PROGRESS in unit.meta.annotations}
-        writes = _PartWrites(inputs, composition.current, replacements, needs_mark, marked)
+        writes = _PartWrites(inputs, composition.current, replacements, moved, needs_mark, marked)
         failures: dict[int, WriteFailure] = {}
         for desired in changed:
             spec = writes.without_blocked(desired, writes.unwritten)
@@ -204,11 +208,14 @@ class ZoneUnitWriter:
         elif emptied:
             await self._patch(zone, unit, unit.spec.model_copy(update={"record_sets": ()}))
 
-    async def _create(self, inputs: ZoneInputs, part: int, spec: ZoneUnitSpec) -> None:
-        name = part_name(inputs.key.name, part)
+    async def _create(self, inputs: ZoneInputs, spec: ZoneUnitSpec, *, mark: bool) -> None:
+        name = part_name(inputs.key.name, spec.part)
+        annotations = {WRITE_IN_PROGRESS: "true"} if mark else {}
+        if spec.part == 0 and (request := _get_reconcile_request(inputs)) is not None:
+            annotations[RECONCILE_REQUEST] = request
         metadata: dict[str, Any] = {"namespace": inputs.key.namespace, "name": name, "finalizers": [CORE_FINALIZER]}
-        if part == 0 and (request := _get_reconcile_request(inputs)) is not None:
-            metadata["annotations"] = {RECONCILE_REQUEST: request}
+        if annotations:
+            metadata["annotations"] = annotations
         manifest = {
             "apiVersion": ZONE_UNITS.api_version,
             "kind": ZONE_UNITS.kind,
@@ -235,15 +242,17 @@ class ZoneUnitWriter:
         self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
     async def _write(self, writes: _PartWrites, spec: ZoneUnitSpec) -> None:
-        """Create or update a part. The first update of a change that spans parts also sets the mark."""
-        unit = writes.unit(spec.part)
+        """Create or update a part. The first write of a change that spans parts also sets the mark."""
+        zone, unit = writes.inputs.key, writes.unit(spec.part)
+        if not _differs(unit, spec):
+            return
+        mark = writes.needs_mark and not writes.marked
         if unit is None:
-            await self._create(writes.inputs, spec.part, spec)
-        elif _differs(unit, spec):
-            mark = writes.needs_mark and not writes.marked
-            await self._patch(writes.inputs.key, unit, spec, mark=mark)
-            if mark:
-                writes.marked.add(unit.key)
+            await self._create(writes.inputs, spec, mark=mark)
+        else:
+            await self._patch(zone, unit, spec, mark=mark)
+        if mark:
+            writes.marked.add(ObjectKey(zone.namespace, part_name(zone.name, spec.part)))
 
     async def _write_fallback(self, writes: _PartWrites, spec: ZoneUnitSpec, error: KubeError) -> WriteFailure:
         """Write as much of a rejected spec as the API server accepts, and return what is stored."""
@@ -337,7 +346,12 @@ async def _run_finalizer_patches(writes: Iterable[tuple[ObjectKey, Awaitable[Non
 def _changed_specs(inputs: ZoneInputs, composition: Composition) -> list[ZoneUnitSpec]:
     """Return the desired specs that must be written, in the order to write them."""
     existing = {unit.spec.part: unit for unit in inputs.units}
-    return [spec for part, spec in (composition.parts or {}).items() if _differs(existing.get(part), spec)]
+    changed = [spec for part, spec in (composition.parts or {}).items() if _differs(existing.get(part), spec)]
+    if not existing:
+        # Part 0 comes first, because other parts without it indicate data loss.
+        return sorted(changed, key=lambda spec: spec.part)
+    # Moved items and replacements are in the higher part, which must be stored before the lower one gives anything up.
+    return sorted(changed, key=lambda spec: spec.part, reverse=True)
 
 
 def _spans_parts(

@@ -184,20 +184,42 @@ def compute_statuses(
         for item, result in zip(part_items, part_results, strict=True):
             if not result.deleted:
                 total.add(item.key, result.programmed)
+    moves = _MovedEntries.find(pending)
     # Build part 0 last, because its aggregate condition depends on the delays of all parts.
     for inputs in reversed(pending):
         unit, status, part_items, part_results = inputs
         part = _PartStatusBuilder(unit, status, expired, now)
-        part.set_items(part_items, part_results)
+        part.set_items(part_items, part_results, moves)
         if unit.spec.part == 0:
             part.set_zone(zone)
             part.set_aggregate(total.result(zone.programmed), delayed=bool(update.delays | part.delays))
         new = update.statuses[unit.spec.part] = part.build()
         update.delays |= part.delays
         programmed = (each.programmed.status is ConditionStatus.TRUE and not each.deleted for each in part_results)
-        if unit.spec.part and new == status and all(programmed):
+        if unit.spec.part and new == status and len(new.record_sets) == len(part_items) and all(programmed):
             update.converged[unit.spec.part] = inputs
     return update
+
+
+@dataclass(frozen=True, slots=True)
+class _MovedEntries:
+    """The entries of items that core has moved to another part, which has no entry for them yet.
+
+    The new part starts from the entry. The old part keeps it until then, so that a failed write loses no state.
+    """
+
+    by_key: Mapping[ObjectKey, UnitRecordSetStatus]
+
+    @classmethod
+    def find(
+        cls, parts: Sequence[tuple[ZoneUnit, ZoneUnitStatus, Sequence[ZoneUnitItem], Sequence[ItemResult]]]
+    ) -> _MovedEntries:
+        without_entry: set[ObjectKey] = set()
+        for _, status, items, results in parts:
+            live = {item.key for item, result in zip(items, results, strict=True) if not result.deleted}
+            without_entry |= live - {entry.key for entry in status.record_sets}
+        entries = (entry for _, status, _, _ in parts for entry in status.record_sets)
+        return cls({entry.key: entry for entry in entries if entry.key in without_entry})
 
 
 class _PartStatusBuilder:
@@ -214,12 +236,12 @@ class _PartStatusBuilder:
         self._pending_deletions: list[UnitRecordSetStatus] = []
         self.delays: set[StatusDelay] = set()
 
-    def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult]) -> None:
+    def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult], moves: _MovedEntries) -> None:
         """Apply RecordSet results, preserving entry order to keep the patch small."""
         existing = {entry.key: entry for entry in self._old.record_sets}
-        next_entries: dict[ObjectKey, UnitRecordSetStatus] = {}
+        next_entries = {key: entry for key, entry in moves.by_key.items() if key in existing}
         for item, result in zip(items, results, strict=True):
-            entry = existing.get(item.key)
+            entry = existing.get(item.key) or moves.by_key.get(item.key)
             if result.deleted:
                 continue
             if entry is None or not _entry_matches(entry, item, result):

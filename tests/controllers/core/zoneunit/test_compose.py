@@ -14,6 +14,7 @@ from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.controller import keys_for_record_set
 from kube.informer import Change
@@ -251,6 +252,17 @@ def test_record_set_of_an_empty_terminating_zone_reports_it_while_other_finalize
     assert compose(inputs(www, zone=zone(deleting()))).record_results == {}
     kept = compose(inputs(www, zone=zone(deleting(finalizers=["example.com/keep"]))))
     assert acceptance(kept, www) == (FALSE, Reason.ZONE_NOT_ACCEPTED)
+
+
+@pytest.mark.parametrize("state", [{}, {"zone_class": None}], ids=["accepted", "rejected"])
+def test_interrupted_move_is_completed(state: dict[str, Any]) -> None:
+    www, cache = record_set("www"), CompositionCache()
+    (low,) = units(compose(inputs(www)))
+    high = unit(low.spec.model_copy(update={"part": 1}))
+    cache.converged[key("elsewhere")] = www
+    parts = compose(inputs(www, units=[low, high], **state), cache).parts
+    assert parts is not None
+    assert [len(spec.record_sets) for spec in parts.values()] == [0, 1]
 
 
 def test_revoked_grant_freezes_existing_records() -> None:

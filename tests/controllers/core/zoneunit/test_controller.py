@@ -4,14 +4,25 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from controllers.api.condition import find_condition
 from controllers.api.crd import custom_resource_definitions
-from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import (
+    CORE_FINALIZER,
+    NAMESPACES,
+    PROVIDERS,
+    RECORD_SETS,
+    WRITE_IN_PROGRESS,
+    ZONE_CLASSES,
+    ZONE_UNITS,
+    ZONES,
+)
 from controllers.api.provider import parse_provider
 from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
@@ -19,12 +30,13 @@ from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.zoneunit.controller import CONFLICT_RETRY_S, PROVISIONAL_STATUS_DELAY_S, CoreReconciler
 from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.runtime.controller import Requeue
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import REJECTION_TTL_S
 from kube.client import Client
-from kube.errors import Conflict, Invalid, ResourceNotServed, StatusCause
+from kube.errors import Conflict, Invalid, ResourceNotServed, StatusCause, TooLarge
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.timestamp import utc_now
@@ -193,6 +205,85 @@ async def test_record_sets_report_a_missing_provider(harness: Harness) -> None:
     await harness.create(RECORD_SETS, CLAIM, WWW)
     await harness.reconcile_at(0)
     assert "RecordSet ZoneNotAccepted" in harness.recorder.reported
+
+
+async def settle(harness: Harness) -> dict[str, dict[str, Any]]:
+    """Reconcile until nothing changes, and return the items of the ZoneUnits by RecordSet name."""
+    refs, previous = (ZONES, RECORD_SETS, ZONE_UNITS), None
+    while (stored := [(await harness.client.list(ref)).items for ref in refs]) != previous:
+        previous = stored
+        for ref, objects in zip(refs, stored, strict=True):
+            for each in objects:
+                await harness.until_seen(ref, ObjectKey.parse(each), each["metadata"]["resourceVersion"])
+        # Each step is long enough for provisional statuses to be written.
+        for _ in range(2):
+            with suppress(Conflict):
+                await harness.reconcile_at(harness.now - 1000 + PROVISIONAL_STATUS_DELAY_S)
+    assert not any(WRITE_IN_PROGRESS in unit["metadata"].get("annotations", {}) for unit in stored[2])
+    items = [item for unit in stored[2] for item in unit["spec"].get("recordSets", ())]
+    by_name = {item["recordSetName"]: item for item in items}
+    assert len(by_name) == len(items), "no item may be in two parts"
+    return by_name
+
+
+async def create_text_zone(harness: Harness, count: int) -> None:
+    """Create a Zone with www and `count` small TXT RecordSets named t0, t1 and so on."""
+    await harness.create_accepted_class("class")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER})
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    for name in (f"t{number}" for number in range(count)):
+        spec = {**WWW, "name": name, "type": "TXT", "a": None, "txt": {"values": ["small"]}}
+        await harness.create(RECORD_SETS, ObjectKey(ZONE.namespace, name), spec)
+    await settle(harness)
+
+
+async def edit(harness: Harness, name: str, **spec: Any) -> None:
+    await harness.client.patch_merge(RECORD_SETS, {"spec": spec}, namespace=ZONE.namespace, name=name)
+
+
+LARGE_TEXT = {"values": [f"{number:02}" + "x" * 3898 for number in range(16)]}
+
+
+async def test_records_that_outgrow_a_part_do_not_block_other_changes(harness: Harness) -> None:
+    await create_text_zone(harness, 30)
+    for number in range(30):
+        await edit(harness, f"t{number}", txt=LARGE_TEXT)
+    await edit(harness, CLAIM.name, ttl=77)
+    items = await settle(harness)
+    assert items.pop(CLAIM.name)["ttl"] == 77
+    assert [item["txt"] for item in items.values()] == [LARGE_TEXT] * 30
+
+
+@pytest.mark.parametrize("error", [Conflict("interrupted"), TooLarge("too large")])
+async def test_failed_move_loses_no_item(harness: Harness, monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
+    """Either the write to the old part is interrupted, or the new part is rejected."""
+    await create_text_zone(harness, 1)
+    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_GROWN_PART_BYTES", 20_000)
+    await edit(harness, CLAIM.name, ttl=77)
+    await edit(harness, "t0", txt=LARGE_TEXT)
+    await until(lambda: all(claim.meta.generation == 2 for _, claim in harness.core.record_sets.items()))
+
+    async def fail(*_: Any, **__: Any) -> None:
+        raise error
+
+    with monkeypatch.context() as patch:
+        if isinstance(error, Conflict):
+            patch.setattr(ZoneUnitWriter, "_patch", fail)
+            with pytest.raises(Conflict):
+                await harness.reconcile_at(100)
+            _, further = (await harness.client.list(ZONE_UNITS)).items
+            assert WRITE_IN_PROGRESS in further["metadata"]["annotations"], "providers must not see both copies"
+        else:
+            patch.setattr(ZoneUnitWriter, "_create", fail)
+            items = await settle(harness)
+            assert (items[CLAIM.name]["ttl"], items["t0"]["txt"]["values"]) == (77, ["small"])
+            zone = parse_zone(await harness.client.get(ZONES, **ZONE._asdict()))
+            programmed = find_condition(zone.status.conditions, "Programmed")
+            assert programmed is not None
+            assert (programmed.status, programmed.reason) == ("False", "ReconcileError")
+            assert "RecordSet default/t0." in programmed.message
+    items = await settle(harness)
+    assert (items[CLAIM.name]["ttl"], items["t0"]["txt"]) == (77, LARGE_TEXT)
 
 
 async def test_provisional_status_is_delayed_per_object(harness: Harness) -> None:

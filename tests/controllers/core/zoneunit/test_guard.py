@@ -456,7 +456,7 @@ def test_zone_is_not_programmed_while_a_change_is_blocked() -> None:
     composed = compose(given)
     assert given.zone is not None
     found = project_zone(
-        given.zone, composed.zone_result, given.units, (), NOW, guard_result=blocked_result_of(composed)
+        given.zone, composed.zone_result, given.units, (), NOW, stuck=blocked_result_of(composed)
     ).status
     accepted = find_condition(found.conditions, ConditionType.ACCEPTED)
     programmed = find_condition(found.conditions, ConditionType.PROGRAMMED)

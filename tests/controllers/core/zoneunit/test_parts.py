@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from hypothesis import given
 from hypothesis import strategies as st
 
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, ZoneUnit
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.parts import (
-    EMPTY_ZONE_UNIT,
+    MAX_GROWN_PART_BYTES,
     MAX_PART_BYTES,
     MAX_PART_ITEMS,
+    MergedZoneUnit,
     assign_parts,
     build_item,
     estimate_size_bytes,
 )
 from kube.objects import ObjectKey
 from tests.controllers.core.build import inputs, record_set, unit
+
+EMPTY = MergedZoneUnit.empty()
 
 
 def large(number: int, kilobytes: int) -> UnitRecordSet:
@@ -28,38 +33,45 @@ def position(parts: dict[int, list[UnitRecordSet]]) -> dict[ObjectKey, int]:
     return {item.key: part for part, items in parts.items() for item in items}
 
 
+def stored_in(parts: dict[int, list[UnitRecordSet]]) -> MergedZoneUnit:
+    items = {item.key: item for members in parts.values() for item in members}
+    return MergedZoneUnit(items, position(parts), {}, frozenset())
+
+
 def test_small_or_empty_zone_has_one_part() -> None:
-    assert assign_parts([], {}) == {0: []}
-    assert assign_parts([large(1, 1)], {}).keys() == {0}
+    assert assign_parts([], EMPTY) == {0: []}
+    assert assign_parts([large(1, 1)], EMPTY).keys() == {0}
 
 
 def test_new_part_is_added_when_existing_parts_are_full() -> None:
-    parts = assign_parts([large(number, 300) for number in range(5)], {})
+    parts = assign_parts([large(number, 300) for number in range(5)], EMPTY)
     assert [len(items) for items in parts.values()] == [2, 2, 1]
 
 
 def test_existing_items_do_not_move_and_new_items_fill_gaps() -> None:
     items = [large(number, 300) for number in range(5)]
-    before = position(assign_parts(items, {}))
+    stored = stored_in(assign_parts(items, EMPTY))
+    before = stored.part_of
     kept = [item for item in items if item.key != items[0].key]
     new_claim = large(9, 300)
-    after = position(assign_parts([*kept, new_claim], before))
+    after = position(assign_parts([*kept, new_claim], stored))
     assert {key: after[key] for key in before if key in after} == {item.key: before[item.key] for item in kept}
     assert after[new_claim.key] == before[items[0].key]
 
 
 def test_empty_part_is_dropped_and_its_number_reused() -> None:
     items = [large(number, 500) for number in range(3)]
-    before = position(assign_parts(items, {}))
+    stored = stored_in(assign_parts(items, EMPTY))
+    before = stored.part_of
     assert sorted(before.values()) == [0, 1, 2]
     kept = [items[0], items[2]]
-    assert assign_parts(kept, before).keys() == {0, 2}
-    assert position(assign_parts([*kept, large(9, 500)], before))[ObjectKey("team", "r9")] == 1
+    assert assign_parts(kept, stored).keys() == {0, 2}
+    assert position(assign_parts([*kept, large(9, 500)], stored))[ObjectKey("team", "r9")] == 1
 
 
 @given(sizes=st.lists(st.integers(1, 400), max_size=12))
 def test_no_part_exceeds_the_size_limit(sizes: list[int]) -> None:
-    parts = assign_parts([large(number, size) for number, size in enumerate(sizes)], {})
+    parts = assign_parts([large(number, size) for number, size in enumerate(sizes)], EMPTY)
     assert all(sum(map(estimate_size_bytes, items)) <= MAX_PART_BYTES for items in parts.values())
     assert sum(len(items) for items in parts.values()) == len(sizes)
 
@@ -68,24 +80,78 @@ def test_no_part_exceeds_the_size_limit(sizes: list[int]) -> None:
 def test_size_estimate_covers_json_and_overhead(kilobytes: int) -> None:
     item = large(1, kilobytes) if kilobytes else build_item(record_set("r1"))
     actual = len(item.model_dump_json(by_alias=True, exclude_none=True))
-    assert actual + 1000 <= estimate_size_bytes(item) <= actual + 1400
+    assert actual + 1100 <= estimate_size_bytes(item) <= actual + 1400
 
 
 def test_many_small_records_are_split_across_parts() -> None:
     items = [build_item(record_set(f"r{number}", f"w{number}")) for number in range(1000)]
-    parts = assign_parts(items, {})
+    parts = assign_parts(items, EMPTY)
     assert list(map(len, parts.values())) == [MAX_PART_ITEMS] * 7 + [1000 % MAX_PART_ITEMS]
 
 
 def test_part_above_the_item_limit_keeps_its_items_and_takes_no_more() -> None:
     *items, new = [build_item(record_set(f"r{number:03}", f"w{number}")) for number in range(500)]
-    assert assign_parts([*items, new], {item.key: 0 for item in items}) == {0: items, 1: [new]}
+    assert assign_parts([*items, new], stored_in({0: items})) == {0: items, 1: [new]}
 
 
 def test_name_is_split_when_its_part_is_too_large() -> None:
     items = [large(1, 500), large(2, 500)]
     other_type = large(3, 100).model_copy(update={"name": items[0].name})
-    assert position(assign_parts([*items, other_type], {item.key: 0 for item in items}))[other_type.key] == 1
+    assert position(assign_parts([*items, other_type], stored_in({0: items})))[other_type.key] == 1
+
+
+def test_size_counts_bytes_as_kube_apiserver_encodes_them() -> None:
+    def size_bytes(character: str) -> int:
+        return estimate_size_bytes(build_item(record_set("r", type="TXT", txt={"values": [character * 1000]})))
+
+    assert [size_bytes(each) - size_bytes("x") for each in 'é"<&\u2028'] == [1000, 1000, 5000, 5000, 5000]
+
+
+def test_part_that_is_filled_by_provider_results_takes_no_more_items() -> None:
+    old, new = large(1, 1), large(2, 1)
+    (reported,) = part(0, old).status.record_sets
+    bulky = reported.model_copy(update={"provider": PrivateProviderData(state={"ids": "x" * 400_000})})
+    stored = stored_in({0: [old]})
+    assert assign_parts([old, new], stored).keys() == {0}
+    assert assign_parts([old, new], replace(stored, results={old.key: bulky})) == {0: [old], 1: [new]}
+
+
+def test_withdrawals_take_room_in_part_0() -> None:
+    assert assign_parts([large(1, 1)], EMPTY, reserved_bytes=MAX_PART_BYTES).keys() == {0, 1}
+
+
+@given(sizes=st.lists(st.none() | st.integers(1, 400), max_size=12), source=st.integers(0, 2))
+def test_only_edited_items_move_and_only_upward_until_every_part_fits(sizes: list[int | None], source: int) -> None:
+    before = [large(number, 1) for number in range(len(sizes))]
+    after = [
+        item if size is None else large(number, size)
+        for number, (item, size) in enumerate(zip(before, sizes, strict=True))
+    ]
+    parts = assign_parts(after, stored_in({source: before}))
+    assert all(sum(map(estimate_size_bytes, items)) <= MAX_GROWN_PART_BYTES for items in parts.values())
+    assert sum(map(len, parts.values())) == len(sizes)
+    for item, size in zip(after, sizes, strict=True):
+        assert position(parts)[item.key] == source if size is None else position(parts)[item.key] >= source
+
+
+def test_small_edit_stays_when_the_large_one_makes_room() -> None:
+    stored = stored_in({0: [large(0, 1), large(1, 1)]})
+    small, huge = large(0, 2), large(1, 2000)
+    assert assign_parts([small, huge], stored) == {0: [small], 1: [huge]}
+    assert assign_parts([huge], stored) == {0: [huge]}, "the last item has nothing to gain from moving"
+
+
+def test_edit_leaves_a_part_that_an_earlier_release_overfilled() -> None:
+    full = [large(number, 450) for number in range(1, 4)]
+    edited, deleted = large(0, 2), full[0].model_copy(update={"deletion_requested": True})
+    parts = assign_parts([edited, deleted, *full[1:]], stored_in({0: [large(0, 1), *full]}))
+    assert parts == {0: [deleted, *full[1:]], 1: [edited]}
+
+
+def test_replacement_that_does_not_fit_goes_to_a_higher_part() -> None:
+    old = large(1, 600).model_copy(update={"deletion_requested": True})
+    new = large(2, 600).model_copy(update={"name": old.name})
+    assert assign_parts([old, new], stored_in({1: [old]})) == {0: [], 1: [old], 2: [new]}
 
 
 def part(number: int, *items: UnitRecordSet) -> ZoneUnit:
@@ -97,7 +163,7 @@ def part(number: int, *items: UnitRecordSet) -> ZoneUnit:
 def test_merged_view_reports_only_the_keys_of_changed_parts() -> None:
     first, second, third = (large(number, 1) for number in range(3))
     kept = part(0, first)
-    merged, _ = EMPTY_ZONE_UNIT.updated([kept])
+    merged, _ = EMPTY.updated([kept])
     merged, changed = merged.updated([kept, part(1, second)])
     assert changed == {second.key}
     assert merged.updated(merged.units) == (merged, set())
@@ -109,7 +175,7 @@ def test_merged_view_reports_only_the_keys_of_changed_parts() -> None:
 def test_highest_part_wins_while_an_item_is_in_two_parts() -> None:
     old, new = large(1, 1), large(1, 2)
     low, high = part(0, old), part(1, new)
-    merged, _ = EMPTY_ZONE_UNIT.updated([high])
+    merged, _ = EMPTY.updated([high])
     both, _ = merged.updated([low, high])
     assert (both.items, both.part_of) == ({new.key: new}, {new.key: 1})
     assert both.updated([high])[0].items == {new.key: new}

@@ -14,6 +14,7 @@ from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import assign_parts, build_item
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures
 from tests.controllers.core.build import NOW, deleting, inputs, provider, record_set, units
+from tests.controllers.core.zoneunit.test_parts import stored_in
 
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
 CNAME: dict[str, Any] = {"type": "CNAME", "cname": {"target": "example.net"}}
@@ -40,7 +41,7 @@ def test_deletion_and_replacement_are_written_together_or_not_at_all(new: Record
 
 def test_replacement_joins_the_part_of_the_replaced_item() -> None:
     old, new = build_item(OLD).model_copy(update={"deletion_requested": True}), build_item(record_set("new"))
-    assert assign_parts([old, new], {old.key: 3}) == {0: [], 3: [new, old]}
+    assert assign_parts([old, new], stored_in({3: [old]})) == {0: [], 3: [new, old]}
 
 
 @pytest.mark.parametrize("endpoint", ["shop", "renamed"])
@@ -78,7 +79,7 @@ def test_rejected_zone_keeps_records_only_for_a_replacement_in_their_namespace()
 
 def test_types_of_one_name_share_a_part() -> None:
     old, ipv6 = build_item(OLD), build_item(record_set("ipv6", **AAAA))
-    assert assign_parts([old, ipv6], {old.key: 3}) == {0: [], 3: [ipv6, old]}
+    assert assign_parts([old, ipv6], stored_in({3: [old]})) == {0: [], 3: [ipv6, old]}
 
 
 def test_provider_without_atomic_replacement_deletes_at_once() -> None:
