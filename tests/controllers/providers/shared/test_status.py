@@ -305,3 +305,21 @@ def test_new_name_servers_are_pending_without_a_delay() -> None:
     assert zone is not None
     assert zone.name_servers == ("ns9.dns.test",)
     assert [each.reason for each in zone.conditions if each.type == "Programmed"] == ["ProviderChangePending"]
+
+
+def test_state_follows_an_item_that_moves_to_another_part() -> None:
+    source = StatusHarness(item("www"))
+    source.apply(ItemResult(PROGRAMMED, state={"id": "1"}))
+    source.write()
+    target = unit(item("www"))
+    parts = [source.unit, replace(target, spec=target.spec.model_copy(update={"part": 1}))]
+    items = [(), *ItemCache(build_desired).get_items(parts[1:])]
+
+    def states(statuses: list[ZoneUnitStatus]) -> list[list[object]]:
+        return [[each.provider and each.provider.state for each in status.record_sets] for status in statuses]
+
+    statuses = [source.status, ZoneUnitStatus()]
+    for expected in ([[{"id": "1"}], [{"id": "1"}]], [[], [{"id": "1"}]]):
+        update = compute_statuses(parts, statuses, zone_result(), items, [(), (SERVED,)], NO_DELAYS, NOW)
+        statuses = [update.statuses[0], update.statuses[1]]
+        assert states(statuses) == expected, "the old part drops the entry only after the new one has stored it"
