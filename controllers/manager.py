@@ -15,6 +15,7 @@ from typing import Any, Final, TypeVar
 import structlog
 
 from controllers.api.group import (
+    NAMESPACES,
     PROVIDERS,
     ZONES,
 )
@@ -45,7 +46,7 @@ from kube.client import Client
 from kube.errors import KubeError, NotFound, ResourceNotServed
 from kube.informer import Informer
 from kube.leader_election import LeaderElector
-from kube.objects import ObjectKey, ResourceRef
+from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 
 T = TypeVar("T")
 
@@ -65,6 +66,13 @@ class CachedReader:
 
     async def zone(self, key: ObjectKey) -> Zone | None:
         return await self._read(self._informers.zones, ZONES, key, parse_zone)
+
+    async def is_terminating(self, namespace: str) -> bool:
+        """Return whether a namespace is being deleted. This skips the cache, which the deletion can outrun."""
+        try:
+            return ObjectMeta.parse(await self._client.get(NAMESPACES, name=namespace)).deleting
+        except KubeError as error:
+            raise LookupUnavailableError(f"Namespace {namespace} cannot be read: {error}") from error
 
     async def _read(
         self, informer: Informer[T], ref: ResourceRef, key: ObjectKey, parse: Callable[[Mapping[str, Any]], T]
@@ -139,7 +147,8 @@ class Manager:
         served = config.webhook is not None and self.conversion_apis
         self._front_proxy = front_proxy_informer(client) if served else None
         extension_kinds = [*ENDPOINT_KINDS, *(kind for provider in config.providers for kind in provider.kinds)]
-        self.admission = AdmissionHandlers(CachedReader(client, self._core), extension_kinds, self._core.zone_units.get)
+        reader = CachedReader(client, self._core)
+        self.admission = AdmissionHandlers(reader, extension_kinds, self._core.zone_units.get, reader.is_terminating)
         self.synced = asyncio.Event()
         """Set when all required informers have synced."""
         self._stopping = False

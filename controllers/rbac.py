@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 
 from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.api.group import (
+    CRDS,
     HOSTED_ZONES,
     LEASES,
     NAMESPACES,
@@ -106,6 +107,9 @@ def core_permissions() -> Iterator[Permission]:
         yield from allow(ref, (*WATCH_VERBS, *WRITE_VERBS))
     yield from allow(RECORD_WITHDRAWALS, (*WATCH_VERBS, "create"))
     yield from allow(ZONES, ("patch",))
+    # Deletion protection asks the API server whether a deletion is part of a larger one, because caches may lag.
+    yield from allow(NAMESPACES, ("get",))
+    yield from allow(CRDS, ("get",), name=f"{RECORD_SETS.plural}.{RECORD_SETS.group}")
     yield from allow(ZONE_HISTORIES, ("get", "create", "patch"))
     for ref in (ZONES, RECORD_SETS, RECORD_WITHDRAWALS, RECORD_WITHDRAWAL_WAIVERS, ENDPOINT_RECORD_SETS):
         yield from allow(ref, ("patch",), "status")

@@ -234,6 +234,7 @@ def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifes
         "provider": target.provider.dump(),
         "controllerName": CONTROLLER_NAME,
         "parameters": apex.parameters,
+        "deletionProtection": True,
     }
     metadata = _metadata(target.zone_class.name, target.zone_class.namespace or target.namespace)
     return {"apiVersion": API_VERSION, "kind": "ZoneClass", "metadata": metadata, "spec": spec}

@@ -25,7 +25,7 @@ from cli.zone.eviction_command import evict_command
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.history_command import history_command, rollback_command
 from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
-from cli.zone.lifecycle_command import create_command, delete_command, list_command
+from cli.zone.lifecycle_command import create_command, delete_command, list_command, undelete_command
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -134,7 +134,12 @@ def register(app: typer.Typer) -> None:
 def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     """Build the command group. `export` calls `read_objects` when no manifest files are given."""
     commands = typer.Typer(name="zone", help="Create, list, import, export and roll back zones.", no_args_is_help=True)
-    for name, command in (("create", create_command), ("list", list_command), ("delete", delete_command)):
+    for name, command in (
+        ("create", create_command),
+        ("list", list_command),
+        ("delete", delete_command),
+        ("undelete", undelete_command),
+    ):
         commands.command(name)(with_option_groups(command))
     commands.command("history")(with_option_groups(history_command))
     commands.command("rollback")(with_option_groups(rollback_command))

@@ -18,7 +18,8 @@ from cli.record.store import Record, find_owner, get_zone, list_records, summari
 from cli.record.values import parse_domain
 from cli.zone.lifecycle import build_zone, class_key, create_zone, delete_dedicated_class, zones_of_class
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
+from cli.zone.undelete import annotate_zone, undelete_zone
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
 from kube.objects import ObjectKey
@@ -171,12 +172,35 @@ def delete_command(
 async def _delete(client: Client, zone: Manifest, flags: WriteFlags, records: Sequence[Record] = ()) -> None:
     """Delete the Zone before its records, because the change guard would otherwise block them."""
     await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+    if records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
+        await annotate_zone(client, zone, CONFIRM_CHANGE)
     for each in records:
         await apply_changes(client, [Change(each, None)])
     if flags.wait:
         if problems := await with_progress(wait_for(client, ZONES, [zone], DeletionGoal().evaluate, flags.timeout_s)):
             raise wait_error(problems)
         await delete_dedicated_class(client, zone)
+
+
+def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
+    """Cancel the deletion of a zone without interrupting it.
+
+    The Zone is re-created, along with the deleted RecordSets whose records are still published.
+    """
+    connection = flags.connect()
+
+    async def undelete(client: Client) -> int:
+        zone = await get_zone(client, name, connection.namespace)
+        subject = f"zone {zone['spec']['domainName']}"
+        flags.require_namespace(zone, subject)
+        records = await list_records(client, [zone], connection.namespace)
+        manifests = await undelete_zone(client, zone, records, flags.timeout_s, dry_run=flags.dry_run)
+        verb = "would restore" if flags.dry_run else "restored"
+        flags.report(f"{verb} {subject} and {pluralize(len(manifests) - 1, 'deleted record set')}")
+        flags.print_manifests(manifests)
+        return 0
+
+    run_with_client(connection, undelete)
 
 
 def enable_command(

@@ -20,8 +20,17 @@ rules:
   resources:
   - namespaces
   verbs:
+  - get
   - list
   - watch
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - recordsets.dns.appthrust.io
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
 - apiGroups:
   - dns.appthrust.io
   resources:

@@ -220,6 +220,13 @@ class ZoneUnitContract(Model):
             "as soon as deletion is requested for the RecordSets that it conflicts with."
         ),
     ] = None
+    zone_replacement: Annotated[
+        bool | None,
+        Field(
+            description="Whether the provider serves one Zone per domain and switches to the next without a gap. If "
+            "true, a ZoneUnit keeps the records that the next Zone also declares until the ZoneUnit is deleted."
+        ),
+    ] = None
     disable_validations: Annotated[
         tuple[ValidationToggle, ...],
         Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),

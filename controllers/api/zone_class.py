@@ -126,6 +126,15 @@ class ZoneClassSpec(Model):
             )
         ),
     ] = None
+    deletion_protection: Annotated[
+        bool | None,
+        Field(
+            description=(
+                "Keeps records published when their RecordSets are deleted along with their Zone, their namespace or "
+                "the RecordSet CRD, until the deletion is confirmed as for changeGuard. Disabled if omitted."
+            )
+        ),
+    ] = None
 
 
 class ZoneClassStatus(Model):

@@ -47,6 +47,9 @@ class UnitZone(Model):
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = None
+    deletion_protection: Annotated[
+        bool | None, Field(description="Setting of the ZoneClass, which stays in effect if the ZoneClass is deleted.")
+    ] = None
     moved_from: Annotated[
         FullRef | None,
         Field(

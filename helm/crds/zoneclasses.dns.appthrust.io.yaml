@@ -208,6 +208,10 @@ spec:
                     type: integer
                     description: Zones with fewer programmed record sets than this are not guarded.
                     default: 10
+              deletionProtection:
+                type: boolean
+                description: Keeps records published when their RecordSets are deleted along with their Zone, their namespace
+                  or the RecordSet CRD, until the deletion is confirmed as for changeGuard. Disabled if omitted.
             x-kubernetes-validations:
             - rule: has(self.provider) == has(oldSelf.provider)
               message: provider is immutable; to change it, create a new object and delete this one

@@ -127,6 +127,9 @@ spec:
                         name:
                           type: string
                           description: Name of the object.
+                  deletionProtection:
+                    type: boolean
+                    description: Setting of the ZoneClass, which stays in effect if the ZoneClass is deleted.
                   movedFrom:
                     type: object
                     description: Terminating Zone in another namespace whose owner passed the domain, and its DNSSEC keys,

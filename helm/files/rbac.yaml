@@ -12,8 +12,17 @@ core:
     resources:
     - namespaces
     verbs:
+    - get
     - list
     - watch
+  - apiGroups:
+    - apiextensions.k8s.io
+    resources:
+    - customresourcedefinitions
+    resourceNames:
+    - recordsets.dns.appthrust.io
+    verbs:
+    - get
   - apiGroups:
     - dns.appthrust.io
     resources:

@@ -101,6 +101,8 @@ def _build_request(
         "dryRun": options.dry_run,
         "options": {"kind": f"{operation.title()}Options", "apiVersion": "meta.k8s.io/v1"},
     }
+    if options.precondition_uid:
+        request["options"]["preconditions"] = {"uid": options.precondition_uid}
     if target.namespace:
         request["namespace"] = target.namespace
     if target.subresource:

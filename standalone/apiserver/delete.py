@@ -92,7 +92,7 @@ async def delete(api: ApiContext, target: RequestTarget, options: DeleteOptions,
             raise not_found(target.resource, target.name)
         live = decode_record(target.resource, record)
         _check_preconditions(target, live, options)
-        write_options = WriteOptions(manager="", dry_run=options.dry_run)
+        write_options = WriteOptions(manager="", dry_run=options.dry_run, precondition_uid=options.uid)
         warnings = tuple(await api.admission.review(Operation.DELETE, target, None, live, write_options, user))
         marked = _mark_for_deletion(api, target, live, options.propagation)
         if options.dry_run:

@@ -83,6 +83,8 @@ class WriteOptions:
     duplicate_fields: tuple[str, ...] = ()
     """Paths of duplicate keys in the request body."""
     body_bytes: int = 0
+    precondition_uid: str | None = None
+    """The UID that a delete request names, which admission webhooks can see."""
 
 
 @dataclass(frozen=True, slots=True)

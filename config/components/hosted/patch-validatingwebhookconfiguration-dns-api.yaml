@@ -29,6 +29,7 @@
       - v1alpha1
       operations:
       - CREATE
+      - DELETE
       - UPDATE
       resources:
       - hostedzones

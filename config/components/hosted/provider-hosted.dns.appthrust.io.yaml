@@ -353,6 +353,7 @@ spec:
         when: 'true'
     zoneUnit:
       atomicReplacement: true
+      zoneReplacement: true
     recordWithdrawal:
       schemas:
         statusProviderData:

@@ -489,6 +489,11 @@ spec:
                           type: boolean
                           description: Whether the provider replaces records in one step. If true, a RecordSet enters the
                             ZoneUnit as soon as deletion is requested for the RecordSets that it conflicts with.
+                        zoneReplacement:
+                          type: boolean
+                          description: Whether the provider serves one Zone per domain and switches to the next without a
+                            gap. If true, a ZoneUnit keeps the records that the next Zone also declares until the ZoneUnit
+                            is deleted.
                         disableValidations:
                           type: array
                           description: Core validations that the provider disables.

@@ -22,6 +22,7 @@ from controllers.api.condition import (
     find_condition,
 )
 from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -40,12 +41,14 @@ _STALLED: Final = frozenset({Reason.RECONCILE_ERROR, Reason.PROVIDER_CONVERSION_
 class AuthorityResult:
     """Whether a Zone may claim its domain, given the Zones that overlap it.
 
-    `parent_refs` is stored in the ZoneUnit. `children` maps the relative name of each direct child zone to its namespace.
+    `parent_refs` and `moved_from` are stored in the ZoneUnit.
+    `children` maps the relative name of each direct child zone to its namespace.
     """
 
     result: ConditionResult = ACCEPTED
     parent_refs: tuple[FullRef, ...] = ()
     children: Mapping[str, str] = field(default_factory=dict)
+    moved_from: FullRef | None = None
 
 
 def domain_keys(domain: str) -> list[str]:
@@ -77,7 +80,7 @@ class ZoneDirectory:
         unit = self.unit_of(zone)
         refs = (unit.spec.zone.parent_refs or ()) if unit is not None else self._ancestor_refs(domain)
         denials = self._missing_consent(zone, refs) if unit is not None else self._admission_errors(zone, refs)
-        return AuthorityResult(next(denials, ACCEPTED), refs, self._children(domain))
+        return AuthorityResult(next(denials, ACCEPTED), refs, self._children(domain), self._moved_from(zone))
 
     def is_denied(self, zone: Zone) -> bool:
         """Return whether a Zone cannot acquire its domain, even if its status does not report that yet."""
@@ -98,7 +101,7 @@ class ZoneDirectory:
             )
         for holder in holders:
             if holder.meta.namespace != zone.meta.namespace:
-                yield _denied(f"Zone {_zone_key(holder)} already holds {domain}. Ask its owner for a grant instead.")
+                yield from self._missing_move_consent(zone, holder)
         yield from self._missing_consent(zone, refs)
         for parent in self._parents(domain, refs):
             for server in self._captured_name_servers(zone, parent):
@@ -113,6 +116,26 @@ class ZoneDirectory:
                 )
         for rival in self._earlier_rivals(zone):
             yield condition_unknown(Reason.RECONCILING, f"Waiting for the older Zone {rival.key}, which overlaps it.")
+
+    def _missing_move_consent(self, zone: Zone, holder: ZoneUnit) -> Iterator[ConditionResult]:
+        """Check that another namespace's Zone passes its domain to this one. Deleting it makes the consent final."""
+        key, domain = _zone_key(holder), zone.spec.domain_name
+        old = self.zone(key)
+        if old is None or not is_moving_to(old, zone):
+            yield _denied(
+                f"Zone {key} already holds {domain}. Ask its owner for a grant instead, or to move the zone with the "
+                f"annotation {MOVE_TO}: {zone.key}"
+            )
+        elif not old.deleting:
+            yield _denied(f"Zone {key} holds {domain} until its owner deletes it, which starts the move to this Zone.")
+
+    def _moved_from(self, zone: Zone) -> FullRef | None:
+        """Return the terminating Zone in another namespace that passes its domain to this one, if any."""
+        for holder in self._holders(zone.spec.domain_name):
+            is_foreign = holder.meta.namespace != zone.meta.namespace
+            if is_foreign and not any(self._missing_move_consent(zone, holder)):
+                return holder.spec.zone.ref
+        return None
 
     def _earlier_rivals(self, zone: Zone) -> Iterator[Zone]:
         """Yield other namespaces' overlapping Zones that are about to be admitted before this one."""
@@ -257,6 +280,11 @@ class ZoneDirectory:
     def _labels(self, namespace: str) -> Mapping[str, str] | None:
         meta = self.namespace(ObjectKey("", namespace))
         return meta.labels if meta is not None else None
+
+
+def is_moving_to(old: Zone, new: Zone) -> bool:
+    """Return whether the owner of `old` has named `new` as the Zone that may take over its domain."""
+    return old.meta.annotations.get(MOVE_TO) == str(new.key)
 
 
 def admission_order(zone: Zone) -> tuple[str, int, ObjectKey]:

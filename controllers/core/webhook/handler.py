@@ -77,6 +77,7 @@ class AdmissionRequest:
     name: str
     new: Mapping[str, Any] | None
     old: Mapping[str, Any] | None
+    has_uid_precondition: bool = False
 
     @property
     def object(self) -> Mapping[str, Any]:
@@ -108,6 +109,7 @@ def parse_request(review: Mapping[str, Any]) -> AdmissionRequest:
         name=str(request.get("name") or ""),
         new=new if isinstance(new, Mapping) else None,
         old=old if isinstance(old, Mapping) else None,
+        has_uid_precondition=bool(Field("", request).at("options.preconditions.uid").text),
     )
 
 
@@ -224,7 +226,8 @@ class AdmissionHook:
 class AdmissionHandlers:
     """The admission handlers for the core kinds and for provider-specific kinds.
 
-    `cached_unit` reads a ZoneUnit from a cache that may lag.
+    `cached_unit` reads a ZoneUnit from a cache that may lag. `is_terminating` returns whether a namespace is being
+    deleted, and raises LookupUnavailableError.
     """
 
     def __init__(
@@ -232,7 +235,9 @@ class AdmissionHandlers:
         reader: ObjectReader,
         extension_kinds: Iterable[ExtensionKind] = (),
         cached_unit: Callable[[ObjectKey], ZoneUnit | None] = lambda _: None,
+        is_terminating: Callable[[str], Awaitable[bool]] | None = None,
     ) -> None:
+        self._is_terminating = is_terminating
         self._cached_unit = cached_unit
         self._reader = reader
         self._extension_kinds = tuple(extension_kinds)
@@ -257,7 +262,7 @@ class AdmissionHandlers:
             _status_hook(RECORD_WITHDRAWAL_WAIVERS, _adapt_validator(lambda new, _: validate_waiver_status(new))),
             *_extension_hooks(self._extension_kinds),
             *(
-                AdmissionHook(own.kind.ref, None, WRITES, partial(_handle_review, self._validate_publication))
+                AdmissionHook(own.kind.ref, None, WRITES | DELETES, partial(_handle_review, self._validate_publication))
                 for own in self._extension_kinds
                 if own.publishes_zone
             ),
@@ -265,6 +270,10 @@ class AdmissionHandlers:
 
     async def _validate_publication(self, request: AdmissionRequest) -> dict[str, Any]:
         """Reject an object that would publish a domain that its Zone does not hold."""
+        if request.operation is Operation.DELETE:
+            old = Field("", request.old)
+            name = old.at("spec.page.zone").text or old.at("metadata.name").text or ""
+            return await self._protect_from_namespace_deletion(request, ObjectKey(request.namespace, name))
         domain, previous = (Field("", each).at("spec.domainName").text for each in (request.new, request.old))
         if domain in (None, previous):
             return allow(request.uid)
@@ -313,7 +322,21 @@ class AdmissionHandlers:
         namespace, name = ref.child("namespace").text, ref.child("name").text
         zone = await self._reader.zone(ObjectKey(namespace, name)) if namespace and name else None
         error = validate_zone_unit_delete(request.old or {}, zone is not None and not zone.deleting)
-        return forbid(request, error) if error else allow(request.uid)
+        if error:
+            return forbid(request, error)
+        return await self._protect_from_namespace_deletion(request, zone.key) if zone else allow(request.uid)
+
+    async def _protect_from_namespace_deletion(self, request: AdmissionRequest, key: ObjectKey) -> dict[str, Any]:
+        """Keep an object that serves a Zone while its namespace is emptied, because the Zone may have to wait.
+
+        Kubernetes empties a namespace without preconditions and retries. The controllers, which delete these objects
+        once the Zone is done, name the UID.
+        """
+        if request.has_uid_precondition or self._is_terminating is None or not is_subdomain(key.name):
+            return allow(request.uid)
+        if await self._reader.zone(key) is None or not await self._is_terminating(key.namespace):
+            return allow(request.uid)
+        return forbid(request, f"this {request.kind} stays until Zone {key} is deleted; see the Zone's conditions")
 
     async def _resolve(self, request: AdmissionRequest) -> Resolution:
         ref = provider_ref(request.object)

@@ -94,7 +94,8 @@ class CompositionCache:
     """The cached evaluations, up-to-date statuses and stale results of one zone.
 
     `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
-    lost, the user must confirm the remaining changes again.
+    lost, the user must confirm the remaining changes again. `is_crd_terminating` is the API server's last answer on
+    whether the RecordSet CRD is being deleted.
 
     `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
     compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both.
@@ -104,6 +105,7 @@ class CompositionCache:
     pending: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     converged: dict[ObjectKey, RecordSet] = field(default_factory=dict)
     confirmed: frozenset[GuardedChange] = frozenset()
+    is_crd_terminating: bool = False
     stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
     _is_recovered: bool = False
     _cache_key: CacheKey = ()

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
-from controllers.api.group import CONFIRM_CHANGE
+from controllers.api.group import CONFIRM_CHANGE, UNDELETE
 from controllers.api.meta import FullRef, ProviderRef
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
@@ -41,11 +41,13 @@ from controllers.core.zoneunit.draft import Draft
 from controllers.core.zoneunit.guard import (
     AWAITING_BATCH,
     BLOCKED_BY_GUARD,
+    BLOCKED_BY_PROTECTION,
     GuardedChangeSet,
-    evaluate_guard,
+    evaluate_changes,
     find_changes,
 )
 from controllers.core.zoneunit.inputs import ZoneInputs, class_key_of, contracts_of
+from controllers.core.zoneunit.move import hold_for_replacement_zone, is_ready_to_switch
 from controllers.core.zoneunit.parts import WITHDRAWAL_BYTES, MergedZoneUnit, assign_parts, item_matches_claim
 from controllers.core.zoneunit.replacement import (
     hold_in_accepted_zone,
@@ -68,7 +70,7 @@ class Composition:
         change_set: The unconfirmed changes that the change guard applies to.
         blocked: The RecordSets whose changes the guard blocks.
         stale_results: The RecordSets whose provider result belongs to a previous object with the same name.
-        held: The RecordSets whose deletion waits for a replacement until `replacement_cutoff` passes it.
+        held: The RecordSets whose deletion waits for a replacement, and must be checked again without an event.
         write_error: The Zone's Programmed result if the API server rejected some of the changes.
     """
 
@@ -200,7 +202,7 @@ def _compose_records(inputs: ZoneInputs, cache: CompositionCache) -> Composition
     if zone is None:
         return _compose_missing(inputs, current)
     if zone.deleting:
-        return _compose_terminating(zone, inputs, current)
+        return _compose_terminating(zone, inputs, current, cache)
     if any(unit.deleting for unit in inputs.units):
         waiting = condition_unknown(
             Reason.RECONCILING, f"Waiting for the previous ZoneUnit {inputs.key} to be deleted."
@@ -238,11 +240,14 @@ def _compose_rejected(
     """Compose a Zone that is not accepted. It may recover, so deletions are guarded and wait for their replacements."""
     draft = _draft_deletions(inputs, current, inherit_zone_result(zone_result))
     hold_in_rejected_zone(draft)
+    held = frozenset(hold_for_replacement_zone(draft))
     change_set, blocked = _apply_guard(draft, cache)
-    return replace(_finish_deletions(draft, zone_result), change_set=change_set, blocked=blocked)
+    return replace(_finish_deletions(draft, zone_result), change_set=change_set, blocked=blocked, held=held)
 
 
-def _compose_terminating(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit) -> Composition:
+def _compose_terminating(
+    zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit, cache: CompositionCache
+) -> Composition:
     """Compose a terminating Zone: wait for the RecordSets that own records, then delete the ZoneUnits.
 
     Updates are no longer applied. Items without a RecordSet follow the provider's deletion policy.
@@ -252,18 +257,46 @@ def _compose_terminating(zone: Zone, inputs: ZoneInputs, current: MergedZoneUnit
     if not check_zone_unit_binding(zone, inputs).accepted:
         # The ZoneUnit belongs to another domain, Provider or ZoneClass, so it is not this Zone's to delete.
         return replace(_finish_deletions(draft, None), zone_needs_finalizer=False)
+    if can_undelete(inputs) and zone.meta.annotations.get(UNDELETE) == zone.meta.uid:
+        return _compose_undeleted(draft)
     owners = [claim for claim in inputs.record_sets if claim.key in current.items]
-    if owners:
-        for claim in owners:
-            # Deletion increments the generation, so a terminating RecordSet never matches its item.
-            if claim.deleting or item_matches_claim(claim, current.items[claim.key]):
-                draft.results[claim.key] = ACCEPTED
-        return _finish_deletions(draft, None)
+    for claim in owners:
+        # Deletion increments the generation, so a terminating RecordSet never matches its item.
+        if claim.deleting or item_matches_claim(claim, current.items[claim.key]):
+            draft.results[claim.key] = ACCEPTED
+    held = frozenset(hold_for_replacement_zone(draft))
+    if not owners:
+        # The remaining items go with the ZoneUnits, so deletion protection must see them as deletions.
+        for key in draft.items:
+            draft.request_deletion(key)
+    change_set, blocked = _apply_guard(draft, cache)
+    if blocked or (owners and not is_ready_to_switch(draft)):
+        return replace(_finish_deletions(draft, None), change_set=change_set, blocked=blocked, held=held)
     results: Results = {}
     if inputs.units or has_only_foreign_finalizers(zone.meta):
         # Otherwise the Zone is about to disappear, and the next reconcile reports it as missing.
         results = {claim.key: zone_deleting for claim in inputs.record_sets if not claim.deleting}
-    return Composition(current, None, results, delete_units=True, zone_needs_finalizer=bool(inputs.units))
+    return Composition(
+        current, None, results, delete_units=True, zone_needs_finalizer=bool(inputs.units), needs_finalizer=draft.owners
+    )
+
+
+def can_undelete(inputs: ZoneInputs) -> bool:
+    """Return whether a terminating Zone still has all its ZoneUnits, and could be created again in its namespace."""
+    is_intact = bool(inputs.units) and not any(unit.deleting for unit in inputs.units)
+    return is_intact and not inputs.withdrawals and inputs.key.namespace not in inputs.terminating_namespaces
+
+
+def _compose_undeleted(draft: Draft) -> Composition:
+    """Release a terminating Zone and its terminating RecordSets without touching the ZoneUnits.
+
+    The items then wait for the objects to be created again, as they do during a restore.
+    """
+    released = {item.key for item in draft.new_deletions()}
+    # The Zone goes last, because without it the deletion of those RecordSets would proceed.
+    return Composition(
+        draft.stored, None, {}, zone_needs_finalizer=bool(released), needs_finalizer=draft.owners - released
+    )
 
 
 def _draft_deletions(inputs: ZoneInputs, current: MergedZoneUnit, result: ConditionResult) -> Draft:
@@ -305,33 +338,39 @@ def _with_items(spec: ZoneUnitSpec, draft: Draft) -> ZoneUnitSpec:
 
 
 def _apply_guard(draft: Draft, cache: CompositionCache) -> tuple[GuardedChangeSet | None, frozenset[ObjectKey]]:
-    """Revert the changes that the guard blocks. Return the change set and the blocked RecordSets."""
-    change_set = _guarded_change_set(draft, cache)
-    if change_set is None or not (change_set.blocked_result or draft.inputs.batch_window_open):
-        return change_set, frozenset()
-    for change in change_set.changes:
-        draft.keep_stored(change.key, BLOCKED_BY_GUARD if change_set.blocked_result else AWAITING_BATCH)
-    return change_set, frozenset(change.key for change in change_set.changes)
+    """Revert the changes that need confirmation or are being batched. Return the change set and their RecordSets."""
+    change_set = _unconfirmed_changes(draft, cache)
+    if change_set is None:
+        return None, frozenset()
+    batched = (change for change in change_set.allowed if change.key.namespace in draft.inputs.open_batches)
+    results = {change.key: AWAITING_BATCH for change in batched}
+    results |= {change.key: BLOCKED_BY_GUARD for change in change_set.excessive}
+    results |= {change.key: BLOCKED_BY_PROTECTION for change in change_set.protected}
+    for key, result in results.items():
+        draft.keep_stored(key, result)
+    return change_set, frozenset(results)
 
 
-def _guarded_change_set(draft: Draft, cache: CompositionCache) -> GuardedChangeSet | None:
-    """Return the unconfirmed changes that the change guard applies to, if any.
+def _unconfirmed_changes(draft: Draft, cache: CompositionCache) -> GuardedChangeSet | None:
+    """Return the unconfirmed changes that the change guard or deletion protection applies to, if any.
 
     A confirmation stays valid until all its changes are written, because parts are written one at a time.
     """
-    inputs = draft.inputs
-    zone = inputs.zone
-    guard = inputs.zone_class.spec.change_guard if inputs.zone_class is not None else None
-    if guard is None or zone is None or zone.meta.namespace in inputs.terminating_namespaces:
+    inputs, zone = draft.inputs, draft.inputs.zone
+    assert zone is not None, "a change is confirmed on its Zone"
+    annotation = zone.meta.annotations.get(CONFIRM_CHANGE, "")
+    is_guarded = inputs.change_guard is not None or inputs.has_deletion_protection
+    # The UID confirms the deletion of the whole Zone in advance. Unlike a constant, it cannot be part of a manifest.
+    is_zone_deletion_confirmed = zone.deleting and annotation == zone.meta.uid
+    if not is_guarded or is_zone_deletion_confirmed:
         cache.confirmed = frozenset()
         return None
-    changes = find_changes(draft.stored, draft.items, draft.claims, inputs.terminating_namespaces)
+    changes = find_changes(draft.stored, draft.items, draft.claims)
     cache.confirmed &= changes
-    pending = changes - cache.confirmed
-    change_set = evaluate_guard(guard, draft.stored, pending)
-    if change_set is not None and change_set.is_confirmed_by(zone.meta.annotations.get(CONFIRM_CHANGE)):
-        cache.confirmed = changes
-        return None
+    change_set = evaluate_changes(inputs, draft.stored, changes - cache.confirmed)
+    if change_set is not None and (confirmed := change_set.confirmed_by(annotation)):
+        cache.confirmed |= confirmed
+        return evaluate_changes(inputs, draft.stored, changes - cache.confirmed)
     return change_set
 
 
@@ -356,6 +395,7 @@ class _ZoneComposer:
         for key in pending:
             self._reconcile_item(key)
         self._apply_updates()
+        moving = hold_for_replacement_zone(self.draft)
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()
@@ -374,7 +414,7 @@ class _ZoneComposer:
             change_set=change_set.without(held) if change_set is not None else None,
             blocked=blocked,
             # A generated RecordSet waits without a time limit, so it needs no polling.
-            held=frozenset(key for key in held if not is_generated(self.draft.claims[key])),
+            held=frozenset(moving).union(key for key in held if not is_generated(self.draft.claims[key])),
         )
 
     def _pending_keys(self) -> list[ObjectKey]:
@@ -518,4 +558,6 @@ class _ZoneComposer:
             zone_class_ref=FullRef(namespace=zone_class.namespace, name=zone_class.name),
             adoption=self.payloads.payloads.get("adoption"),
             parent_refs=self.draft.inputs.authority.parent_refs or None,
+            deletion_protection=self.draft.inputs.has_deletion_protection or None,
+            moved_from=self.draft.inputs.authority.moved_from,
         )

@@ -19,12 +19,13 @@ from controllers.api.condition import (
     RECORD_SET_REASONS,
     ZONE_REASONS,
     Condition,
+    ConditionResult,
     ConditionStatus,
     changed_conditions,
     status_cache_key,
     summarize_condition,
 )
-from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.group import RECORD_SETS, UNDELETE, ZONES
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.record_withdrawal import (
@@ -46,7 +47,8 @@ from controllers.core.withdrawal.informer import claim_key_of, withdrawal_zone_k
 from controllers.core.withdrawal.inventory import limit_warning
 from controllers.core.withdrawal.projection import changed_withdrawals
 from controllers.core.zoneunit.cache import CompositionCache
-from controllers.core.zoneunit.compose import Composition, compose, with_pending_claims
+from controllers.core.zoneunit.cascade import read_cascades
+from controllers.core.zoneunit.compose import Composition, can_undelete, compose, with_pending_claims
 from controllers.core.zoneunit.conversion import conversion_requests
 from controllers.core.zoneunit.guard import BatchWindow
 from controllers.core.zoneunit.inputs import (
@@ -59,6 +61,7 @@ from controllers.core.zoneunit.inputs import (
     gather,
     zone_key_of,
 )
+from controllers.core.zoneunit.move import find_replacement_zone
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
     project_record_set,
@@ -123,6 +126,8 @@ class OverlapTracker:
                 yield from (zone.key for zone in self.zones_at(*overlap_keys(domain)))
             elif old.meta.generation != new.meta.generation:
                 yield from self._keys_without_unit(domain)
+                # A terminating Zone may be waiting for its replacement to accept its records.
+                yield from (zone.key for zone in self.zones_at(domain) if zone.deleting)
 
 
 PROVISIONAL_STATUS_DELAY_S: Final = 1.0
@@ -201,6 +206,9 @@ class CoreReconciler:
                 return Requeue(CONFLICT_RETRY_S)
             self._overlaps.writing.add(key)
         try:
+            if (corrected := await read_cascades(self._client, inputs, composition)) is not inputs:
+                inputs, cache.is_crd_terminating = corrected, corrected.is_crd_terminating
+                composition, batch_wait_s = self._compose_batched(inputs, cache)
             finalizer_failures = await self._writer.add_finalizers(inputs, composition)
             composition = apply_finalizer_failures(composition, finalizer_failures)
             if write_failures := await self._writer.write_zone_units(inputs, composition):
@@ -215,25 +223,33 @@ class CoreReconciler:
         return _requeue_at_earliest(
             batch_wait_s,
             status_wait_s,
-            REPLACEMENT_POLL_S if composition.held else 0.0,
+            REPLACEMENT_POLL_S if composition.held or inputs.is_crd_terminating else 0.0,
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
 
     def _complete_inputs(self, inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
-        """Add the inputs that do not come from the informers: conversion results and the time."""
+        """Add the inputs that `gather` does not read: conversion results, the replacement Zone and the time."""
         if (requests := conversion_requests(inputs, cache)) is not None:
             inputs = replace(inputs, conversion_results=self.conversions.submit(inputs.key, requests))
-        return replace(inputs, replacement_cutoff=format_time(self._wall_clock() - REPLACEMENT_GRACE))
+        if any(claim.deleting for claim in inputs.record_sets):
+            replacement = find_replacement_zone(self._informers, inputs, self._record_sets_of)
+            inputs = replace(inputs, replacement_zone=replacement)
+        cutoff = format_time(self._wall_clock() - REPLACEMENT_GRACE)
+        return replace(inputs, replacement_cutoff=cutoff, is_crd_terminating=cache.is_crd_terminating)
+
+    def _record_sets_of(self, zone: ObjectKey) -> list[RecordSet]:
+        cache = self._caches[zone]
+        return [*cache.pending.values(), *cache.converged.values()]
 
     def _compose_batched(self, inputs: ZoneInputs, cache: CompositionCache) -> tuple[Composition, float]:
-        """Compose, deferring guarded changes while their batch is open. Also return the seconds until it closes."""
+        """Compose, deferring guarded changes while their batch is open. Also return the seconds until one closes."""
         composition = compose(inputs, cache)
-        remaining_s = self._batch_window.remaining_s(inputs.key, composition.change_set)
-        if remaining_s and not composition.blocked:
-            composition = compose(replace(inputs, batch_window_open=True), cache)
-        is_blocked = composition.change_set is not None and composition.change_set.blocked_result is not None
-        self._blocked_zones.update(inputs.key, is_blocked)
-        return composition, remaining_s
+        allowed = composition.change_set.allowed if composition.change_set is not None else frozenset()
+        remaining_s = self._batch_window.remaining_s(inputs.key, allowed)
+        if remaining_s:
+            composition = compose(replace(inputs, open_batches=frozenset(remaining_s)), cache)
+        self._blocked_zones.update(inputs.key, _blocked_result(composition) is not None)
+        return composition, min(remaining_s.values(), default=0.0)
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
         inputs = gather(self._informers, self._contracts, key, cache.namespaces)
@@ -310,10 +326,9 @@ class CoreReconciler:
                 [claim.key for claim in inputs.record_sets if claim.key in composition.current.items],
                 now,
                 withdrawals=[claim.key for claim in inputs.withdrawals],
-                blocked_reason=deletion_blocked_reason(inputs),
+                blocked_reason=_deletion_advice(zone, inputs, composition),
             )
-        guard_result = composition.change_set.blocked_result if composition.change_set is not None else None
-        stuck = guard_result or composition.write_error
+        stuck = _blocked_result(composition) or composition.write_error
         return project_zone(
             zone, composition.zone_result, inputs.units, (), now, stuck=stuck, read_error=self._read_error
         )
@@ -483,6 +498,25 @@ def _find_hidden_claims(inputs: ZoneInputs, composition: Composition) -> dict[Ob
     if not items:
         return {}
     return find_hidden([*items, *current.delegations.values()], inputs.zone.spec.domain_name)
+
+
+def _blocked_result(composition: Composition) -> ConditionResult | None:
+    return composition.change_set.blocked_result if composition.change_set is not None else None
+
+
+def _deletion_advice(zone: Zone, inputs: ZoneInputs, composition: Composition) -> str:
+    """Explain how to finish or cancel the deletion of a Zone. A confirmation hash must come last."""
+    sentences = [deletion_blocked_reason(inputs)]
+    if (replacement := inputs.replacement_zone) is not None and composition.held:
+        sentences.append(f"Their records stay until Zone {replacement.key} has accepted them and takes over.")
+    if can_undelete(inputs) and not composition.delete_units:
+        sentences.append(
+            f"To keep the zone, run `dns-api zone undelete {zone.key}`, or annotate the Zone with "
+            f"{UNDELETE}: {zone.meta.uid} and apply its manifests again."
+        )
+    if (blocked := _blocked_result(composition)) is not None:
+        sentences.append(blocked.message)
+    return " ".join(filter(None, sentences))
 
 
 def _requeue_at_earliest(*waits_s: float) -> Requeue | None:

@@ -521,7 +521,7 @@ def _with_guard_result(diff: ZoneDiff, composition: Composition) -> ZoneDiff:
     change_set = composition.change_set
     if change_set is None or change_set.blocked_result is None:
         return diff
-    return replace(diff, guard_result=change_set.blocked_result, confirmation=confirmation_hash(change_set.changes))
+    return replace(diff, guard_result=change_set.blocked_result, confirmation=confirmation_hash(change_set.blocked))
 
 
 def _zone_withdrawals(inputs: ZoneInputs, composition: Composition) -> ZoneWithdrawals:

@@ -1,24 +1,28 @@
-"""The change guard, which blocks mass deletion or modification of a zone's records until a user confirms it.
+"""The change guard and deletion protection, which block changes to a zone's records until a user confirms them.
 
-Clients send changes one at a time, so changes are batched over a short window before they are counted. Creations,
-and deletion of the Zone or a namespace, are never blocked.
+The guard blocks mass deletion or modification. Clients send changes one at a time, so changes are batched over a
+short window before they are counted. Deletion protection blocks the deletions that the guard exempts: those that
+follow from deleting a Zone, a namespace or the RecordSet CRD.
+
+Both count, batch and confirm per namespace, so that one tenant's changes do not hold up another's.
 """
 
 from __future__ import annotations
 
 import hashlib
 import time
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import islice
 from typing import Final
 
 from controllers.api.condition import (
     ConditionResult,
-    ConditionStatus,
     ConditionType,
     Reason,
+    condition_false,
     condition_unknown,
     is_condition_true,
 )
@@ -26,10 +30,13 @@ from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_class import ChangeGuard
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
+from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from kube.objects import ObjectKey
+from kube.text import format_list
 
 HASH_CHARS: Final = 16
+MAX_LISTED_NAMESPACES: Final = 10
 
 # The item fields that affect DNS data.
 _CONTENT_FIELDS: Final = tuple(
@@ -41,6 +48,11 @@ _CONTENT_FIELDS: Final = tuple(
 BLOCKED_BY_GUARD: Final = condition_unknown(
     Reason.RECONCILING,
     "Blocked by the change guard of the ZoneClass. See the Zone's Programmed condition to confirm the change.",
+)
+BLOCKED_BY_PROTECTION: Final = condition_unknown(
+    Reason.RECONCILING,
+    "The deletion protection of the ZoneClass keeps the records published. See the Zone's Programmed condition to "
+    "confirm the deletion.",
 )
 AWAITING_BATCH: Final = condition_unknown(
     Reason.RECONCILING, "The change guard of the ZoneClass is waiting briefly for related changes."
@@ -64,20 +76,45 @@ class GuardedChange:
     generation: int
 
 
+Changes = frozenset[GuardedChange]
+
+
 @dataclass(frozen=True, slots=True)
 class GuardedChangeSet:
-    """A batch of unconfirmed changes. `blocked_result` is the Zone's condition if the batch exceeds the threshold."""
+    """The unconfirmed changes to a zone.
 
-    changes: frozenset[GuardedChange]
+    Attributes:
+        allowed: The changes within the guard's limit, which are applied when their batch closes.
+        excessive: The changes that the guard blocks.
+        protected: The deletions that deletion protection blocks.
+        blocked_result: The Zone's condition, if any change is blocked.
+    """
+
+    allowed: Changes = frozenset()
+    excessive: Changes = frozenset()
+    protected: Changes = frozenset()
     blocked_result: ConditionResult | None = None
 
-    def is_confirmed_by(self, annotation: str | None) -> bool:
-        return annotation is not None and annotation == confirmation_hash(self.changes)
+    @property
+    def blocked(self) -> Changes:
+        return self.excessive | self.protected
 
-    def without(self, keys: Collection[ObjectKey]) -> GuardedChangeSet | None:
-        """Return the batch without the changes to these RecordSets, or None if it becomes empty."""
-        changes = frozenset(change for change in self.changes if change.key not in keys)
-        return GuardedChangeSet(changes, self.blocked_result) if changes else None
+    def confirmed_by(self, annotation: str) -> Changes:
+        """Return the blocked changes that a comma-separated list of hashes confirms: all, or those of namespaces."""
+        hashes = {each.strip() for each in annotation.split(",")}
+        groups = (self.blocked, *_by_namespace(self.blocked).values())
+        return frozenset(change for group in groups if confirmation_hash(group) in hashes for change in group)
+
+    def without(self, keys: Collection[ObjectKey]) -> GuardedChangeSet:
+        """Return the change set without the allowed changes to these RecordSets."""
+        return replace(self, allowed=frozenset(change for change in self.allowed if change.key not in keys))
+
+
+def _by_namespace(changes: Iterable[GuardedChange]) -> dict[str, Changes]:
+    groups: dict[str, set[GuardedChange]] = {}
+    for change in changes:
+        groups.setdefault(change.key.namespace, set()).add(change)
+    return {namespace: frozenset(groups[namespace]) for namespace in sorted(groups)}
 
 
 def confirmation_hash(changes: Iterable[GuardedChange]) -> str:
@@ -87,19 +124,13 @@ def confirmation_hash(changes: Iterable[GuardedChange]) -> str:
 
 
 def find_changes(
-    current: MergedZoneUnit,
-    desired: Mapping[ObjectKey, UnitRecordSet],
-    claims: Mapping[ObjectKey, RecordSet],
-    terminating: frozenset[str] = frozenset(),
-) -> frozenset[GuardedChange]:
-    """Return the programmed record sets that `desired` would delete or modify.
-
-    Items in `terminating` namespaces and items already pending deletion are ignored.
-    """
+    current: MergedZoneUnit, desired: Mapping[ObjectKey, UnitRecordSet], claims: Mapping[ObjectKey, RecordSet]
+) -> Changes:
+    """Return the record sets that `desired` would delete or modify. Items already pending deletion are ignored."""
     changes = []
     for key, old in current.items.items():
         new = desired.get(key)
-        if new is old or old.deletion_requested or key.namespace in terminating or not _is_programmed(current, key):
+        if new is old or old.deletion_requested:
             continue
         if new is None or new.deletion_requested:
             action = GuardedAction.DELETE
@@ -113,30 +144,90 @@ def find_changes(
     return frozenset(changes)
 
 
-def evaluate_guard(
-    guard: ChangeGuard, current: MergedZoneUnit, changes: frozenset[GuardedChange]
-) -> GuardedChangeSet | None:
-    """Check changes against the threshold. Return None if there are none or the zone is too small to guard."""
-    if not changes:
+def evaluate_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> GuardedChangeSet | None:
+    """Apply deletion protection and the guard to unconfirmed changes. Return None if neither concerns any of them."""
+    protected: Changes = frozenset()
+    if inputs.has_deletion_protection:
+        deletions = (change for change in changes if change.action is GuardedAction.DELETE)
+        protected = frozenset(change for change in deletions if _deleted_container(inputs, change.key))
+    guard = inputs.change_guard
+    counted = _counted_changes(inputs, current, changes - protected)
+    if not counted and not protected:
         return None
-    change_set = GuardedChangeSet(changes)
-    if not _has_at_least(_programmed_keys(current), guard.min_records):
-        return None
-    # Count only as many programmed record sets as are needed to show that the changes are within the limit.
-    required = -(-len(changes) * 100 // guard.max_percent)
-    if _has_at_least(_programmed_keys(current), required):
+    excessive = _find_excessive(guard, current, counted) if guard is not None else frozenset()
+    change_set = GuardedChangeSet(counted - excessive, excessive, protected)
+    if not change_set.blocked:
         return change_set
-    return GuardedChangeSet(changes, _threshold_exceeded(guard, change_set, sum(1 for _ in _programmed_keys(current))))
+    message = _describe_blocked(inputs, current, change_set)
+    return replace(change_set, blocked_result=condition_false(Reason.PROVIDER_CHANGE_PENDING, message))
 
 
-def _threshold_exceeded(guard: ChangeGuard, change_set: GuardedChangeSet, programmed: int) -> ConditionResult:
-    deleted = sum(change.action is GuardedAction.DELETE for change in change_set.changes)
-    message = (
-        f"Blocked by the change guard: {deleted} of {programmed} programmed record sets would be deleted and "
-        f"{len(change_set.changes) - deleted} changed at once, which is more than {guard.max_percent} percent. "
-        f"To confirm this change, annotate the Zone with {CONFIRM_CHANGE}: {confirmation_hash(change_set.changes)}"
-    )
-    return ConditionResult(ConditionStatus.FALSE, Reason.PROVIDER_CHANGE_PENDING, message)
+def _deleted_container(inputs: ZoneInputs, key: ObjectKey) -> str:
+    """Name the object whose deletion a RecordSet's deletion is part of, or return "" if there is none."""
+    if key.namespace in inputs.terminating_namespaces:
+        return f"namespace {key.namespace}"
+    if inputs.is_crd_terminating:
+        return "the RecordSet CRD"
+    return "the Zone" if inputs.zone is not None and inputs.zone.deleting else ""
+
+
+def _counted_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> Changes:
+    """Return the changes that the guard counts."""
+    guard = inputs.change_guard
+    if guard is None or not _has_at_least(_programmed_keys(current), guard.min_records):
+        return frozenset()
+    live = (change for change in changes if change.key.namespace not in inputs.terminating_namespaces)
+    return frozenset(change for change in live if _is_programmed(current, change.key))
+
+
+def _find_excessive(guard: ChangeGuard, current: MergedZoneUnit, changes: Changes) -> Changes:
+    """Return the changes of the namespaces that exceed the limit."""
+    # Count only as many programmed record sets as are needed to show that the changes are within the limit.
+    if _has_at_least(_programmed_keys(current), -(-len(changes) * 100 // guard.max_percent)):
+        return frozenset()
+    programmed = Counter(key.namespace for key in _programmed_keys(current))
+    limit = programmed.total() * guard.max_percent // 100
+    groups = _by_namespace(changes)
+    blocked = {namespace for namespace, group in groups.items() if len(group) > limit}
+    # A bad sync can also empty many small namespaces at once, so those that change much of their own are added up.
+    # The largest is left out of the sum, because one tenant must not be able to push the others over the limit.
+    shares = {
+        namespace: len(group)
+        for namespace, group in groups.items()
+        if namespace not in blocked and len(group) * 100 > programmed[namespace] * guard.max_percent
+    }
+    if sum(shares.values()) - max(shares.values(), default=0) > limit:
+        blocked.update(shares)
+    return frozenset(change for change in changes if change.key.namespace in blocked)
+
+
+def _describe_blocked(inputs: ZoneInputs, current: MergedZoneUnit, change_set: GuardedChangeSet) -> str:
+    """Explain what is blocked and how to confirm it. Clients read the hash at the end of the message."""
+    sentences = []
+    if protected := change_set.protected:
+        containers = sorted({_deleted_container(inputs, change.key) for change in protected})
+        sentences.append(
+            f"Blocked by deletion protection: deleting {format_list(containers, MAX_LISTED_NAMESPACES)} would delete "
+            f"{len(protected)} record sets. They stay published."
+        )
+    if (excessive := change_set.excessive) and (guard := inputs.change_guard) is not None:
+        deleted = sum(change.action is GuardedAction.DELETE for change in excessive)
+        programmed = sum(1 for _ in _programmed_keys(current))
+        sentences.append(
+            f"Blocked by the change guard: {deleted} of {programmed} programmed record sets would be deleted and "
+            f"{len(excessive) - deleted} changed at once, which is more than {guard.max_percent} percent."
+        )
+    groups = _by_namespace(change_set.blocked)
+    if len(groups) == 1:
+        sentences.append(f"The RecordSets are in namespace {next(iter(groups))}.")
+    else:
+        each = [f"{name} ({len(group)}, hash {confirmation_hash(group)})" for name, group in groups.items()]
+        sentences.append(
+            f"The RecordSets are in namespaces {format_list(each, MAX_LISTED_NAMESPACES)}. "
+            "Each hash confirms one namespace."
+        )
+    confirmation = confirmation_hash(change_set.blocked)
+    return f"{' '.join(sentences)} To confirm this change, annotate the Zone with {CONFIRM_CHANGE}: {confirmation}"
 
 
 def _programmed_keys(current: MergedZoneUnit) -> Iterator[ObjectKey]:
@@ -157,32 +248,42 @@ def _content_differs(old: UnitRecordSet, new: UnitRecordSet) -> bool:
 
 
 QUIET_PERIOD_S: Final = 0.5
+MAX_SHARED_WAIT_S: Final = 3.0
 MAX_WINDOW_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True)
 class _OpenWindow:
-    changes: frozenset[GuardedChange]
+    changes: Changes
     opened_at: float
     changed_at: float
 
 
 class BatchWindow:
-    """A per-zone debounce. A batch closes after QUIET_PERIOD_S without new changes, or after MAX_WINDOW_S."""
+    """A debounce of the allowed changes, per zone and namespace.
+
+    A batch closes when the zone has had no new change for QUIET_PERIOD_S, so that a sync of several namespaces is
+    counted together. Other namespaces can keep it open for MAX_SHARED_WAIT_S, and its own for MAX_WINDOW_S.
+    """
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
-        self._windows: dict[ObjectKey, _OpenWindow] = {}
+        self._windows: dict[ObjectKey, dict[str, _OpenWindow]] = {}
 
-    def remaining_s(self, zone: ObjectKey, change_set: GuardedChangeSet | None) -> float:
-        """Return the seconds until the zone's batch closes, or 0 if no batch is open."""
-        if change_set is None:
-            self._windows.pop(zone, None)
-            return 0.0
+    def remaining_s(self, zone: ObjectKey, changes: Changes) -> dict[str, float]:
+        """Return the seconds until each open batch of a zone closes, by namespace."""
+        previous = self._windows.pop(zone, {})
+        if not changes:
+            return {}
         now = self._clock()
-        window = self._windows.get(zone)
-        if window is None:
-            window = self._windows[zone] = _OpenWindow(change_set.changes, now, now)
-        elif window.changes != change_set.changes:
-            window = self._windows[zone] = _OpenWindow(change_set.changes, window.opened_at, now)
-        return max(0.0, min(window.changed_at + QUIET_PERIOD_S, window.opened_at + MAX_WINDOW_S) - now)
+        windows = self._windows[zone] = {}
+        for namespace, group in _by_namespace(changes).items():
+            window = previous.get(namespace, _OpenWindow(group, now, now))
+            windows[namespace] = window if window.changes == group else _OpenWindow(group, window.opened_at, now)
+        quiet_at = max(window.changed_at for window in windows.values()) + QUIET_PERIOD_S
+        remaining = {}
+        for namespace, window in windows.items():
+            closes_at = min(quiet_at, window.changed_at + MAX_SHARED_WAIT_S, window.opened_at + MAX_WINDOW_S)
+            if closes_at > now:
+                remaining[namespace] = closes_at - now
+        return remaining

@@ -13,7 +13,7 @@ from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
 from controllers.api.zone import Zone, parse_zone
-from controllers.api.zone_class import ZoneClass, parse_zone_class
+from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitParser
 from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
@@ -22,6 +22,7 @@ from controllers.core.withdrawal.informer import WithdrawalInformers
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.records import RecordType
 
 ZONE_INDEX: Final = "zone"
 DOMAIN_INDEX: Final = "core/domain"
@@ -45,12 +46,25 @@ class ResolvedVersions:
 
 
 @dataclass(frozen=True, slots=True)
+class ReplacementZone:
+    """The Zone that will serve a domain once the current one is deleted.
+
+    `stored` has the types of its items by name, and `declared` those of its RecordSets, which may not be admitted
+    yet. `declared` is None if the Zone cannot take over, for example because it does not exist.
+    """
+
+    key: ObjectKey
+    stored: Mapping[str, set[RecordType]]
+    declared: Mapping[str, set[RecordType]] | None
+
+
+@dataclass(frozen=True, slots=True)
 class ZoneInputs:
     """A snapshot of one zone and the objects that it depends on.
 
     `record_sets` omits those that the CompositionCache lists as converged.
     `units` is sorted by part number, `waivers` is keyed by namespace and `withdrawal_versions` by version name.
-    While `batch_window_open` is true, changes subject to the change guard are deferred. A deletion requested
+    Guarded changes of the namespaces in `open_batches` are deferred. A deletion requested
     after the timestamp `replacement_cutoff` may wait for the other deletions that its replacement needs.
     The RecordSets in `endpoint_namespaces` are generated for other namespaces, which their labels name.
     """
@@ -65,17 +79,35 @@ class ZoneInputs:
     namespace_labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     conversion_results: Mapping[ConversionKey, ConversionOutcome] = field(default_factory=dict)
     terminating_namespaces: frozenset[str] = frozenset()
-    batch_window_open: bool = False
+    is_crd_terminating: bool = False
+    open_batches: frozenset[str] = frozenset()
     replacement_cutoff: str | None = None
     withdrawals: tuple[RecordWithdrawal, ...] = ()
     waivers: Mapping[str, tuple[RecordWithdrawalWaiver, ...]] = field(default_factory=dict)
     withdrawal_versions: Mapping[str, Resolution] = field(default_factory=dict)
     authority: AuthorityResult = field(default_factory=AuthorityResult)
     endpoint_namespaces: frozenset[str] = frozenset()
+    replacement_zone: ReplacementZone | None = None
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""
         return self.namespace_labels.get(namespace)
+
+    @property
+    def change_guard(self) -> ChangeGuard | None:
+        """The guard of the ZoneClass, unless the Zone or its namespace is being deleted."""
+        if self.zone is None or self.zone_class is None:
+            return None
+        if self.zone.deleting or self.key.namespace in self.terminating_namespaces:
+            return None
+        return self.zone_class.spec.change_guard
+
+    @property
+    def has_deletion_protection(self) -> bool:
+        """Whether the zone is protected. The ZoneUnit remembers it, because a namespace takes its ZoneClasses along."""
+        if self.zone_class is not None:
+            return bool(self.zone_class.spec.deletion_protection)
+        return any(unit.spec.zone.deletion_protection for unit in self.units)
 
     @property
     def has_atomic_replacement(self) -> bool:

@@ -153,7 +153,7 @@ def provider_manifest() -> dict[str, Any]:
                 status_provider_data=empty_payload_schema("Always empty for hosted RecordSets."),
             ),
         ),
-        zone_unit=ZoneUnitContract(atomic_replacement=True),
+        zone_unit=ZoneUnitContract(atomic_replacement=True, zone_replacement=True),
         record_withdrawal=RecordWithdrawalContract(
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),

@@ -348,6 +348,7 @@ spec:
         when: 'true'
     zoneUnit:
       atomicReplacement: true
+      zoneReplacement: true
     recordWithdrawal:
       schemas:
         statusProviderData:

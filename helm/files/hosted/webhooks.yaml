@@ -14,6 +14,7 @@
     - v1alpha1
     operations:
     - CREATE
+    - DELETE
     - UPDATE
     resources:
     - hostedzones

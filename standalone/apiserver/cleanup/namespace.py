@@ -95,7 +95,8 @@ class NamespaceController:
         if not record.terminating and resolve_target(self._api, record.key) is None:
             return f"{record.key.plural}.{record.key.group} is not served"
         try:
-            await delete_record(self._api, record, PropagationPolicy.BACKGROUND, NAMESPACE_CONTROLLER)
+            # Like Kubernetes, send no precondition. Nothing can be re-created in a terminating namespace.
+            await delete_record(self._api, record, PropagationPolicy.BACKGROUND, NAMESPACE_CONTROLLER, check_uid=False)
         except ApiError as error:
             return error.message
         return None

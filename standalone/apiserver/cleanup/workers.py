@@ -22,10 +22,13 @@ def resolve_target(api: ApiContext, key: Key) -> RequestTarget | None:
     return None if resource is None else RequestTarget(resource, key.namespace, key.name)
 
 
-async def delete_record(api: ApiContext, record: Record, propagation: PropagationPolicy | None, user: UserInfo) -> None:
+async def delete_record(
+    api: ApiContext, record: Record, propagation: PropagationPolicy | None, user: UserInfo, *, check_uid: bool = True
+) -> None:
     """Delete an object, unless it is terminating, gone, recreated or not served. Raises ApiError."""
     if not record.terminating and (target := resolve_target(api, record.key)):
-        await ignore_not_found_or_conflict(delete(api, target, DeleteOptions(propagation, record.uid), user))
+        options = DeleteOptions(propagation, record.uid if check_uid else None)
+        await ignore_not_found_or_conflict(delete(api, target, options, user))
 
 
 async def ignore_not_found_or_conflict(write: Awaitable[object]) -> None:

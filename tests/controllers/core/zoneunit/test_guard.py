@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
@@ -11,7 +12,7 @@ import pytest
 from hypothesis import strategies as st
 
 from controllers.api.condition import ConditionResult, ConditionStatus, ConditionType, Reason, find_condition
-from controllers.api.group import CONFIRM_CHANGE
+from controllers.api.group import CONFIRM_CHANGE, UNDELETE
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.zoneunit.cache import CompositionCache
@@ -19,6 +20,8 @@ from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.guard import (
     AWAITING_BATCH,
     BLOCKED_BY_GUARD,
+    BLOCKED_BY_PROTECTION,
+    MAX_SHARED_WAIT_S,
     MAX_WINDOW_S,
     QUIET_PERIOD_S,
     BatchWindow,
@@ -26,6 +29,7 @@ from controllers.core.zoneunit.guard import (
     GuardedChange,
     GuardedChangeSet,
     confirmation_hash,
+    evaluate_changes,
     find_changes,
 )
 from controllers.core.zoneunit.inputs import ZoneInputs
@@ -82,7 +86,7 @@ def blocked_result_of(composition: Composition) -> ConditionResult | None:
 
 def hash_of(composition: Composition) -> str:
     assert composition.change_set is not None
-    return confirmation_hash(composition.change_set.changes)
+    return confirmation_hash(composition.change_set.blocked)
 
 
 def zone_with_changes(count: int, of: int, change: Any = deleted, **more: Any) -> tuple[list[RecordSet], ZoneInputs]:
@@ -223,7 +227,7 @@ def test_record_set_recreated_with_a_new_name_counts_as_a_deletion() -> None:
     _, given = zone_with_changes(10, 10, lambda each: record_set(each.meta.name, f"x{each.spec.name}"))
     composed = compose(given)
     assert composed.change_set is not None
-    assert {each.action for each in composed.change_set.changes} == {GuardedAction.DELETE}
+    assert {each.action for each in composed.change_set.blocked} == {GuardedAction.DELETE}
     assert not any(item.deletion_requested for item in items(composed).values())
 
 
@@ -346,13 +350,13 @@ def test_blocked_changes_are_applied_when_the_guard_is_removed(change: Any) -> N
     _, given = zone_with_changes(20, 20, change)
     assert len(compose(given).blocked) == 20
     free = compose(replace(given, zone_class=zone_class()))
-    assert free == compose(replace(given, zone_class=zone_class(), batch_window_open=True))
+    assert free == compose(replace(given, zone_class=zone_class(), open_batches=frozenset({"team"})))
     assert all(item.deletion_requested or item.a == edited(claims(1)[0]).spec.a for item in items(free).values())
 
 
 def test_small_change_is_deferred_while_the_batch_window_is_open() -> None:
     existing, given = zone_with_changes(1, 20)
-    composed = compose(replace(given, batch_window_open=True))
+    composed = compose(replace(given, open_batches=frozenset({"team"})))
     assert composed.blocked == {existing[0].key}
     assert blocked_result_of(composed) is None
     assert composed.record_results[existing[0].key] == AWAITING_BATCH
@@ -378,7 +382,9 @@ def test_change_set_is_applied_or_blocked_atomically(
     after = [change(claim) if callable(change) else claim for claim, change in named]
     guarded = zone_class(changeGuard={"maxPercent": percent, "minRecords": least})
     stored = programmed_units(existing)
-    scene = replace(inputs(*after, units=stored, zone_class=guarded), batch_window_open=collecting)
+    scene = replace(
+        inputs(*after, units=stored, zone_class=guarded), open_batches=frozenset({"team"} if collecting else ())
+    )
     composed, cache = compose(scene), CompositionCache()
     assert composed == compose(scene, cache) == compose(scene, cache)
     before = {item.key: item for unit in stored for item in unit.spec.record_sets}
@@ -393,7 +399,7 @@ def test_change_set_is_applied_or_blocked_atomically(
     assert not (altered and over)
 
 
-def test_single_change_reads_only_one_result() -> None:
+def test_single_change_reads_only_a_few_results() -> None:
     class Counting(dict[ObjectKey, Any]):
         requested = 0
 
@@ -407,7 +413,8 @@ def test_single_change_reads_only_one_result() -> None:
     watched = replace(composed.current, results=counting)
     changes = find_changes(watched, items(composed), {each.key: each for each in given.record_sets})
     assert len(changes) == 1
-    assert counting.requested == 1
+    assert evaluate_changes(given, watched, changes) == GuardedChangeSet(allowed=changes)
+    assert counting.requested < 20
 
 
 def test_hash_ignores_order_and_covers_every_field() -> None:
@@ -473,7 +480,7 @@ def test_batch_window_closes_after_the_quiet_period_or_maximum_wait() -> None:
     changes = [GuardedChange(ObjectKey("team", f"r{n}"), GuardedAction.DELETE, f"u{n}", n) for n in range(100)]
 
     def left_s(count: int) -> float:
-        return window.remaining_s(ZONE, GuardedChangeSet(frozenset(changes[:count])) if count else None)
+        return window.remaining_s(ZONE, frozenset(changes[:count])).get("team", 0)
 
     assert left_s(1) == QUIET_PERIOD_S
     now = QUIET_PERIOD_S / 2
@@ -486,3 +493,116 @@ def test_batch_window_closes_after_the_quiet_period_or_maximum_wait() -> None:
     assert left_s(4) == 0
     assert left_s(0) == 0
     assert left_s(5) == QUIET_PERIOD_S
+
+
+EVERYONE = [
+    {
+        "namespaces": {"selector": {"matchExpressions": [{"key": "x", "operator": "DoesNotExist"}]}},
+        "records": [{"name": {"pattern": ".*"}, "types": ["A"]}],
+    }
+]
+
+
+def shared_zone(annotation: str = "", **tenants: tuple[int, int]) -> Composition:
+    """Compose a guarded zone in which each namespace deletes (some, of all) of its RecordSets."""
+    existing, after = [], []
+    for name, (count, total) in tenants.items():
+        own = [record_set(f"r{number}", f"{name}{number}", namespace=name) for number in range(total)]
+        existing += own
+        after += [*map(deleted, own[:count]), *own[count:]]
+    shared = zone({"annotations": {CONFIRM_CHANGE: annotation}}, allowedRecordSets=EVERYONE)
+    return compose(inputs(*after, zone=shared, zone_class=GUARDED, units=programmed_units(existing, zone=shared)))
+
+
+@pytest.mark.parametrize(
+    ("tenants", "blocked"),
+    [
+        ({"a": (8, 8), "b": (1, 12)}, "a"),
+        ({"a": (8, 8), "b": (1, 1), "c": (0, 11)}, "a"),
+        ({"a": (6, 6), "b": (1, 1), "c": (0, 13)}, ""),
+        ({"a": (8, 8), "b": (4, 4), "c": (0, 8)}, "a"),
+        ({"a": (4, 4), "b": (4, 4), "c": (4, 4), "d": (1, 8)}, "abc"),
+    ],
+)
+def test_one_tenants_changes_do_not_block_another_tenant(tenants: dict[str, tuple[int, int]], blocked: str) -> None:
+    assert {key.namespace for key in shared_zone("", **tenants).blocked} == set(blocked)
+
+
+def test_message_names_each_namespace_and_its_hash_confirms_only_that_one() -> None:
+    result = blocked_result_of(shared_zone(a=(8, 8), b=(8, 12)))
+    assert result is not None
+    hashes = dict(re.findall(r"(\w+) \(8, hash (\w+)\)", result.message))
+    rest = shared_zone(hashes["a"], a=(8, 8), b=(8, 12))
+    assert {key.namespace for key in rest.blocked} == {"b"}
+    assert "in namespace b." in (blocked_result_of(rest) or result).message
+    for both in (",".join(hashes.values()), result.message.rpartition(" ")[2]):
+        assert not shared_zone(both, a=(8, 8), b=(8, 12)).blocked
+
+
+def test_busy_tenant_cannot_keep_the_batch_of_another_open() -> None:
+    now = 0.0
+    window = BatchWindow(lambda: now)
+
+    def open_batches(generation: int) -> set[str]:
+        versions = (("quiet", 1), ("busy", generation))
+        changes = (GuardedChange(ObjectKey(name, "r"), GuardedAction.CHANGE, "", each) for name, each in versions)
+        return set(window.remaining_s(ZONE, frozenset(changes)))
+
+    assert open_batches(1) == {"quiet", "busy"}
+    now = MAX_SHARED_WAIT_S - 0.1
+    assert open_batches(2) == {"quiet", "busy"}
+    now = MAX_SHARED_WAIT_S
+    assert open_batches(3) == {"busy"}
+
+
+PROTECTED = zone_class(deletionProtection=True)
+
+
+@pytest.mark.parametrize("selected_class", [PROTECTED, None], ids=["class exists", "class deleted"])
+@pytest.mark.parametrize(
+    ("metadata", "cause"),
+    [({}, {"terminating_namespaces": frozenset({"team"})}), ({}, {"is_crd_terminating": True}), (deleting(), {})],
+    ids=["namespace", "CRD", "Zone"],
+)
+def test_protection_blocks_cascading_deletion_until_confirmed(
+    selected_class: Any, metadata: dict[str, Any], cause: dict[str, Any]
+) -> None:
+    stored = units(compose(inputs(*claims(2), zone_class=PROTECTED)), reported=False)
+    given = inputs(*map(deleted, claims(2)), zone=zone(metadata), zone_class=selected_class, units=stored)
+    composed = compose(replace(given, **cause))
+    assert set(composed.record_results.values()) == {BLOCKED_BY_PROTECTION}
+    assert composed.parts in (None, {0: stored[0].spec})
+    assert not composed.delete_units
+    agreed = zone({**metadata, "annotations": {CONFIRM_CHANGE: hash_of(composed)}})
+    assert all(item.deletion_requested for item in items(compose(replace(given, zone=agreed, **cause))).values())
+
+
+def test_protection_does_not_block_ordinary_changes() -> None:
+    _, given = zone_with_changes(20, 20, zone_class=PROTECTED)
+    assert not compose(given).blocked
+    _, given = zone_with_changes(20, 20, edited, zone_class=PROTECTED)
+    assert not compose(replace(given, is_crd_terminating=True)).blocked
+
+
+@pytest.mark.parametrize("is_terminating", [True, False])
+def test_uid_confirms_only_the_deletion_of_the_zone(is_terminating: bool) -> None:
+    metadata = {**(deleting() if is_terminating else {}), "annotations": {CONFIRM_CHANGE: zone().meta.uid}}
+    _, given = zone_with_changes(2, 2, zone_class=PROTECTED, zone=zone(metadata))
+    assert bool(compose(replace(given, is_crd_terminating=True)).blocked) is not is_terminating
+
+
+def test_protection_keeps_the_zone_unit_of_records_whose_record_sets_are_missing() -> None:
+    composed = compose(inputs(zone=zone(deleting()), zone_class=PROTECTED, units=programmed_units(claims(2))))
+    assert (composed.delete_units, composed.parts, composed.zone_needs_finalizer) == (False, None, True)
+
+
+def test_undelete_releases_the_record_sets_and_then_the_zone_without_deleting_records() -> None:
+    _, given = zone_with_changes(1, 2, zone=zone(deleting(annotations={UNDELETE: zone().meta.uid})))
+    live = given.record_sets[1]
+    first, second = compose(given), compose(replace(given, record_sets=(live,)))
+    for composed in (first, second):
+        assert (composed.parts, composed.delete_units, composed.needs_finalizer) == (None, False, {live.key})
+    assert (first.zone_needs_finalizer, second.zone_needs_finalizer) == (True, False)
+    copied = zone(deleting(annotations={UNDELETE: "the UID of an earlier Zone"}))
+    for change in ({"terminating_namespaces": frozenset({"team"})}, {"zone": copied}):
+        assert compose(replace(given, record_sets=(live,), **change)).zone_needs_finalizer

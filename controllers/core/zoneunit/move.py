@@ -1,0 +1,115 @@
+"""Replacement of one Zone by another for the same domain, which renames it or moves it to another namespace.
+
+The replaced Zone keeps every record that its replacement also declares. When only such records are left and the Zone
+is terminating, its ZoneUnits are deleted with the records still in them, and the provider switches in one step.
+This applies only if the Provider sets `zoneUnit.zoneReplacement`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+
+from controllers.api.condition import ConditionType, Reason, condition_unknown, find_condition
+from controllers.api.group import MOVE_TO
+from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.replacement import can_replace
+from controllers.api.zone import Zone
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.declaration.authority import is_moving_to
+from controllers.core.providercontract.contract import Contract
+from controllers.core.zoneunit.draft import Draft
+from controllers.core.zoneunit.inputs import (
+    DOMAIN_INDEX,
+    ZONE_INDEX,
+    CoreInformers,
+    ReplacementZone,
+    ZoneInputs,
+    class_key_of,
+)
+from kube.objects import ObjectKey
+from zonemodel.records import RecordType
+
+
+def find_replacement_zone(
+    informers: CoreInformers, inputs: ZoneInputs, record_sets_of: Callable[[ObjectKey], Iterable[RecordSet]]
+) -> ReplacementZone | None:
+    """Return the Zone that replaces this one: the one in its move-to annotation, or else the next in its namespace."""
+    zone = inputs.zone
+    if zone is None or not _can_be_replaced(inputs):
+        return None
+    same_domain = informers.zones.by_index(DOMAIN_INDEX, zone.spec.domain_name)
+    candidates = [other for other in same_domain if _can_take_over(other, zone, informers)]
+    if not candidates:
+        namespace, _, name = zone.meta.annotations.get(MOVE_TO, "").rpartition("/")
+        # The owner intends a move, so a misspelled or missing Zone must not turn it into a deletion.
+        return ReplacementZone(ObjectKey(namespace, name), {}, None) if name else None
+    key = min(candidates, key=lambda other: (other.meta.creation_timestamp, other.key)).key
+    items = (item for unit in informers.zone_units.by_index(ZONE_INDEX, key) for item in unit.spec.record_sets)
+    stored = _types_by_name(item for item in items if not item.deletion_requested)
+    # Anyone can create a RecordSet that is never admitted, so only the two Zones' owners can delay a deletion with one.
+    owners = (zone.meta.namespace, key.namespace)
+    claims = (claim for claim in record_sets_of(key) if claim.meta.namespace in owners and not claim.deleting)
+    return ReplacementZone(key, stored, _types_by_name(claim.spec for claim in claims))
+
+
+def _can_be_replaced(inputs: ZoneInputs) -> bool:
+    """Return whether the provider replaces Zones, and this Zone is not itself the one that waits for the domain."""
+    storage = inputs.versions.storage
+    if not isinstance(storage, Contract) or not storage.version.zone_unit.zone_replacement:
+        return False
+    reported = inputs.units[0].status.zone if inputs.units else None
+    programmed = find_condition(reported.conditions, ConditionType.PROGRAMMED) if reported is not None else None
+    return programmed is not None and programmed.reason != Reason.PROVIDER_CONFLICT
+
+
+def _can_take_over(other: Zone, zone: Zone, informers: CoreInformers) -> bool:
+    if other.key == zone.key or other.deleting or other.spec.provider.name != zone.spec.provider.name:
+        return False
+    classes = (informers.zone_classes.get(class_key_of(each)) for each in (zone, other))
+    if len({each.spec.controller_name for each in classes if each is not None}) > 1:
+        return False  # Another installation serves that Zone.
+    if MOVE_TO in zone.meta.annotations:
+        return is_moving_to(zone, other)
+    return other.meta.namespace == zone.meta.namespace
+
+
+def _types_by_name(records: Iterable[UnitRecordSet | RecordSetSpec]) -> dict[str, set[RecordType]]:
+    types: dict[str, set[RecordType]] = {}
+    for record in records:
+        types.setdefault(record.name, set()).add(record.type)
+    return types
+
+
+def hold_for_replacement_zone(draft: Draft) -> set[ObjectKey]:
+    """Undo the deletions of the records that the replacement Zone will serve. Return their keys."""
+    zone, replacement = draft.inputs.zone, draft.inputs.replacement_zone
+    if zone is None or replacement is None:
+        return set()
+    if replacement.declared is None:
+        fix = f"Create that Zone for the same domain and provider, or remove the {MOVE_TO} annotation."
+    else:
+        fix = f"To finish the move, delete Zone {zone.key} and all its RecordSets, and check that the new ones are accepted."
+    result = condition_unknown(Reason.RECONCILING, f"The records stay until Zone {replacement.key} serves them. {fix}")
+    # A Zone in another namespace is admitted only after this one is deleted, so at first its content is unknown.
+    is_unknown = replacement.declared is None or (MOVE_TO in zone.meta.annotations and not replacement.stored)
+    held = set()
+    for item in list(draft.new_deletions()):
+        if not draft.claims[item.key].deleting:
+            continue
+        is_declared = _is_covered(item, replacement.stored) or _is_covered(item, replacement.declared or {})
+        if is_declared or (is_unknown and zone.deleting):
+            draft.keep_stored(item.key, result)
+            held.add(item.key)
+    return held
+
+
+def is_ready_to_switch(draft: Draft) -> bool:
+    """Return whether every remaining RecordSet is terminating and has its replacement in the other Zone's ZoneUnits."""
+    replacement = draft.inputs.replacement_zone
+    if replacement is None:
+        return False
+    return all(draft.claims[key].deleting and _is_covered(draft.items[key], replacement.stored) for key in draft.owners)
+
+
+def _is_covered(item: UnitRecordSet, types_by_name: Mapping[str, set[RecordType]]) -> bool:
+    return any(can_replace(kind, item.type) for kind in types_by_name.get(item.name, ()))

@@ -1,0 +1,48 @@
+"""A signed Zone can be renamed or moved to another namespace without a negative answer or new keys."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from controllers.api.group import MOVE_TO, RECORD_SETS, ZONES
+from tests.product.claim import ZONE, claim, zone, zone_class
+from tests.product.harness import TIMEOUT_S, Harness, condition
+from tests.product.test_cascade import add_namespace
+
+OLD, NEW = claim("www", "A", "192.0.2.1"), claim("www", "A", "192.0.2.2")
+
+
+@pytest.mark.parametrize("changes_namespace", [False, True], ids=["rename", "move"])
+async def test_zone_is_replaced_without_a_gap(harness: Harness, changes_namespace: bool) -> None:
+    signed = zone_class(dnssec={"enabled": True})
+    for manifest in (signed, zone(harness.domain), OLD.manifest()):
+        await harness.apply(manifest)
+    await harness.until_programmed(RECORD_SETS, OLD.name)
+    keys, serial = harness.answer("@", "DNSKEY"), harness.serial()
+    assert keys
+    target = await add_namespace(harness, "new") if changes_namespace else harness
+
+    async def move() -> None:
+        for manifest in (signed, zone(harness.domain, "renamed"), NEW.manifest(name="renamed", zone="renamed")):
+            await target.apply(manifest)
+        if changes_namespace:
+            await target.until_condition(ZONES, "renamed", "Accepted", "False", "DeniedByPolicy")
+            patch = {"metadata": {"annotations": {MOVE_TO: f"{target.namespace}/renamed"}}}
+            await harness.client.patch_merge(ZONES, patch, namespace=harness.namespace, name=ZONE)
+        await harness.delete(RECORD_SETS, OLD.name)
+        await harness.until_exists(RECORD_SETS, OLD.name, lambda obj: "stay until" in str(condition(obj, "Accepted")))
+        await harness.delete(ZONES, ZONE)
+        await harness.until_deleted(ZONES, ZONE)
+        await harness.until_deleted(RECORD_SETS, OLD.name)
+        await target.until_programmed(RECORD_SETS, "renamed")
+
+    async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as tasks:
+        moving = tasks.create_task(move())
+        while not moving.done():
+            reply = await asyncio.to_thread(harness.query, "www", "A")
+            assert reply.answer, reply
+    harness.assert_answered([NEW])
+    assert harness.answer("@", "DNSKEY") == keys
+    assert harness.serial() > serial
