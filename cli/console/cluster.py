@@ -111,6 +111,8 @@ def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
     if guard_hash(zone):
         message = (find_condition(zone, "Programmed") or {})["message"].partition(" To confirm")[0]
         fix = "Review and approve the change, or restore the previous values."
+        if "deletion protection" in message:
+            fix = "The records are still published. Review the deletion, and approve it if it is intended."
         problems.insert(0, Problem(domain, "Approval required", message, fix, f"{path}/approve"))
     if not get_conditions(zone) and not is_partial(zone):
         fix = "If this persists, check that the manager is running."

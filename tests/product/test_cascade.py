@@ -9,6 +9,7 @@ import pytest
 
 from controllers.api.group import CRDS, NAMESPACES, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.core.zoneunit.cascade import RECORD_SET_CRD
+from kube.config import connect
 from tests.cli.command import Cli
 from tests.product.claim import ZONE, claim, zone, zone_class
 from tests.product.conftest import new_harness
@@ -78,9 +79,9 @@ async def test_protected_records_outlive_their_namespace_until_confirmed(harness
 
 
 @pytest.mark.slow
-@pytest.mark.cluster
 async def test_protected_records_outlive_the_record_set_crd(own_product: Product) -> None:
-    async with new_harness(own_product) as harness:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
         await set_up_protected(harness)
         await harness.client.delete(CRDS, name=RECORD_SET_CRD)
         await until_blocked(harness, "the RecordSet CRD would delete 2 record sets")

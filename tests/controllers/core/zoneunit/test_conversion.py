@@ -287,26 +287,34 @@ async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: 
     await asyncio.wait_for(world.until_item("www", lambda _: True), 5)
 
 
+@pytest.fixture
+def no_moves(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leave it to the API server to reject a part, as one with a lower size limit would."""
+    monkeypatch.setattr("controllers.core.zoneunit.parts.MAX_GROWN_PART_BYTES", 10**9)
+
+
+@pytest.mark.usefixtures("no_moves")
 async def test_oversized_update_is_reported_and_keeps_the_old_item(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)
     before = await world.until_item("first", lambda _: True)
     await world.until_item("second", lambda _: True)
-    await world.edit("first", txt={"values": texts(400)})
+    await world.edit("first", txt={"values": texts(300)})
     message = await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
-    assert message.startswith("ZoneUnit part 1 is too large: ")
+    assert message.startswith("ZoneUnit part 0 is too large: ")
     assert await world.item("first") == before
     await world.edit("first", txt={"values": texts(2)})
     await world.until_item("first", lambda item: len(item["txt"]["values"]) == 2)
 
 
+@pytest.mark.usefixtures("no_moves")
 async def test_oversized_update_does_not_block_other_record_sets(world: World) -> None:
     await world.text("first", 1)
     await world.text("second", 160)
     for name in ("edited", "deleted"):
         await world.claim(name, "raw")
         await world.until_item(name, lambda _: True)
-    await world.edit("first", txt={"values": texts(400)})
+    await world.edit("first", txt={"values": texts(300)})
     await world.until_accepted_is("first", ("Unknown", "ReconcileError"))
     await world.edit("edited", ttl=77)
     await world.until_item("edited", lambda item: item["ttl"] == 77)
