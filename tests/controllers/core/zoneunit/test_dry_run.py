@@ -376,7 +376,7 @@ def test_zone_that_is_already_being_deleted_is_not_planned_for_deletion_again() 
 
 
 def test_change_that_is_already_blocked_is_shown_only_for_a_selected_zone() -> None:
-    guarded = {"zone_classes": [zone_class(changeGuard={"minRecords": 0})]}
+    guarded: dict[str, Any] = {"zone_classes": [zone_class(changeGuard={"minRecords": 0})]}
     stored = units(compose(inputs(record_set("www"))))
     blocked = record_set("www", metadata=deleting())
     here = world(blocked, zone_units=stored, **guarded)

@@ -601,7 +601,7 @@ def test_undelete_releases_the_record_sets_and_then_the_zone_without_deleting_re
     live = given.record_sets[1]
     first, second = compose(given), compose(replace(given, record_sets=(live,)))
     for composed in (first, second):
-        assert (composed.parts, composed.delete_units, composed.needs_finalizer) == (None, False, {live.key})
+        assert (composed.parts, composed.delete_units, composed.needs_finalizer) == (None, False, frozenset({live.key}))
     assert (first.zone_needs_finalizer, second.zone_needs_finalizer) == (True, False)
     copied = zone(deleting(annotations={UNDELETE: "the UID of an earlier Zone"}))
     for change in ({"terminating_namespaces": frozenset({"team"})}, {"zone": copied}):
