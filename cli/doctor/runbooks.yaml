@@ -56,6 +56,7 @@ EndpointRecordSetConversionUnsupported:
   action: Set `providers.NAME.endpoint.conversionAPI.enabled` to true in the chart.
 ExternalResourceMismatch:
   meaning: The zone or records to adopt exist at the provider but do not match the spec, or a signed zone's DS records match none of its keys.
+    For a hosted zone, it can also mean that the name server in the message answers incorrectly.
   action: Correct the fields named in the message, either in the spec or at the provider. Nothing was overwritten.
     For DNSSEC, see [Restore an older backup](guides/dnssec.md#restore-an-older-backup).
 ExternalResourceNotFound:

@@ -26,6 +26,7 @@ from controllers.probe.answer import Question
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.delegation import Delegation, DelegationResolver, system_resolvers
 from controllers.probe.round import Server
+from controllers.providers.hosted.served.validate import ExpectedZone, find_problem
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
@@ -76,7 +77,8 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
 async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding]:
     """Check that every ready name server answers for every Programmed hosted Zone."""
     zones = scan(Reader(client, ""), ZONES)
-    domains = [each["spec"]["domainName"] async for each in zones if _is_programmed_hosted_zone(each)]
+    expected = [_expected_zone(each) async for each in zones if _is_programmed_hosted_zone(each)]
+    domains = [each.domain for each in expected]
     if not domains:
         yield skipped("servers", namespace, "no hosted Zone is Programmed", "")
         return
@@ -88,7 +90,31 @@ async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding
     dns_client = NetworkDnsClient()
     for server in servers:
         for address in server.addresses:
-            yield await _check_server(dns_client, server, address, domains)
+            finding = await _check_server(dns_client, server, address, domains)
+            yield finding
+            if finding.result is CheckResult.OK:
+                async for each in _validate_signed_zones(dns_client, server, address, expected):
+                    yield each
+
+
+def _expected_zone(zone: Object) -> ExpectedZone:
+    status = dnssec_status(zone)
+    # Only in this phase is the parent known to have the DS records in the status.
+    ds = status["ds"] if status.get("phase") == "Secure" else ()
+    return ExpectedZone(zone["spec"]["domainName"], is_signed=bool(status.get("keys")), ds=frozenset(ds))
+
+
+async def _validate_signed_zones(
+    dns_client: NetworkDnsClient, server: Server, address: Address, zones: Sequence[ExpectedZone]
+) -> AsyncIterator[Finding]:
+    """Report the zones that fail validation by this machine's clock, which the manager cannot check for itself."""
+    for zone in zones:
+        if not zone.is_signed:
+            continue
+        problem = await find_problem(dns_client, address, zone, utc_now().timestamp())
+        if problem is not None:
+            remedy = "compare the manager's clock with this machine's, and run `dns-api dnssec status -A`"
+            yield failed("servers", f"{server.name} {address}", f"{zone.domain} fails validation: {problem}", remedy)
 
 
 async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:

@@ -58,10 +58,11 @@ _AUTHORITATIVE_OUTCOMES: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A lowercase absolute name without the trailing dot, and a numeric record type."""
+    """A lowercase absolute name without the trailing dot, and a numeric record type. `dnssec_ok` asks for signatures."""
 
     name: str
     type: int
+    dnssec_ok: bool = False
 
     def __str__(self) -> str:
         return f"{self.name} {dns.rdatatype.to_text(dns.rdatatype.RdataType(self.type))}"

@@ -297,4 +297,5 @@ def _build_query(question: Question, *, recursion: bool, use_edns: bool) -> dns.
         flags=flags,
         use_edns=0 if use_edns else False,
         payload=EDNS_PAYLOAD_OCTETS if use_edns else None,
+        want_dnssec=question.dnssec_ok and use_edns,
     )

@@ -113,6 +113,11 @@ SIGNATURE_EXPIRY: Final = Gauge(
     "dns_api_dnssec_signature_expiry_seconds", "Seconds until a zone's first published signature expires.", ("zone",)
 )
 DNSSEC_ERROR: Final = Gauge("dns_api_dnssec_error", "Whether a zone's DNSSEC phase is Error.", ("zone",))
+SERVED_ZONE_INVALID: Final = Gauge(
+    "dns_api_served_zone_invalid",
+    "Whether a name server's answers for a hosted zone are wrong or fail validation.",
+    ("zone",),
+)
 
 SUCCESS_CODE: Final = "ok"
 

@@ -319,7 +319,11 @@ class HostedDriver(NameServerDriver):
         self._port = (await stack.enter_async_context(run_server(config))).ports[0]
         await publish_server_endpoint(self._client, "127.0.0.1", self._port)
         return enable_hosted(
-            HostedConfig(SYSTEM_NAMESPACE, intervals=Intervals(outage_s=1.0), dnssec_namespace=DNSSEC_NAMESPACE)
+            HostedConfig(
+                SYSTEM_NAMESPACE,
+                intervals=Intervals(outage_s=1.0, served_check_s=None),
+                dnssec_namespace=DNSSEC_NAMESPACE,
+            )
         )
 
     def class_spec(self, policy: str) -> Object:

@@ -27,6 +27,7 @@ class Intervals:
         resync_s: Resync period of an unchanged zone.
         min_alias_refresh_s: Lower bound on an alias target's TTL, and the retry delay after a failed lookup.
         max_alias_refresh_s: Upper bound on an alias target's TTL.
+        served_check_s: Shortest period of the queries that check each zone on the name servers. None disables them.
     """
 
     pending_s: float = 0.3
@@ -36,6 +37,7 @@ class Intervals:
     resync_s: float = 600.0
     min_alias_refresh_s: float = 10.0
     max_alias_refresh_s: float = 3600.0
+    served_check_s: float | None = 60.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, closing
+from contextlib import ExitStack, asynccontextmanager, closing
 from functools import partial
 from typing import Final
 
@@ -30,6 +30,7 @@ from controllers.providers.registration import (
     RunningProvider,
 )
 from controllers.runtime.controller import Watches
+from controllers.runtime.metrics import SERVED_ZONE_INVALID
 from controllers.runtime.rbac import OWN_NAMESPACE, READ_VERBS, WATCH_VERBS, WRITE_VERBS, allow
 
 
@@ -45,7 +46,8 @@ async def lead(
     """Set up the provider's controllers for one leadership term."""
     client, context = manager.client, manager.for_controllers(config.binding, converter)
     dnssec = KeyManager(client, context, config.dnssec_namespace, ParentMonitor(client, NetworkDnsClient(), context))
-    with closing(Watches()) as watches:
+    with closing(Watches()) as watches, ExitStack() as cleanup:
+        cleanup.callback(SERVED_ZONE_INVALID.clear)  # Only the leader checks zones.
         controllers = (
             setup_zone_class_controller(client, context, watches),
             *setup_zone_unit_controller(client, context, watches, informers, prober, config.intervals, dnssec),

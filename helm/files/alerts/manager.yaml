@@ -108,6 +108,16 @@
     annotations:
       summary: Zone {{ $labels.zone }} has a DNSSEC error, such as a missing key or a wrong DS record.
       description: Run `dns-api dnssec status -A` and follow the next action. A zone with a missing key accepts no changes.
+  - alert: DnsApiServedZoneInvalid
+    expr: max by (zone) (dns_api_served_zone_invalid) > 0
+    for: 2m
+    labels:
+      severity: critical
+    annotations:
+      summary: A name server's answers for Zone {{ $labels.zone }} are wrong or fail DNSSEC validation.
+      description: >-
+        The Zone's Programmed condition names the server and the problem. For invalid signatures, check the manager's clock and
+        `dns-api dnssec status`. If only one server is affected, read its logs and restart it.
   - alert: DnsApiSignaturesExpiring
     expr: min by (zone) (dns_api_dnssec_signature_expiry_seconds) < 604800
     for: 5m

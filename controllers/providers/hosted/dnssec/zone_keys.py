@@ -84,6 +84,12 @@ class ZoneKeys:
         return self.secret.meta.annotations.get(annotation, "").split()
 
     @property
+    def parent_ds(self) -> frozenset[str]:
+        """The DS records that any of the parent's servers has. Empty if they are unknown."""
+        found = self.parent_check.found if self.parent_check else None
+        return frozenset[str]().union(*found.answers) if found else frozenset()
+
+    @property
     def is_abandoned(self) -> bool:
         """Whether the operator has given up the current keys with `dns-api dnssec reset`."""
         abandoned = self.requested(ABANDON_ANNOTATION)

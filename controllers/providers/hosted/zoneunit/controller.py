@@ -8,6 +8,7 @@ from functools import partial
 from math import inf
 from typing import Any, Final
 
+from controllers.api.condition import ConditionStatus
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.client import NetworkDnsClient
@@ -18,6 +19,7 @@ from controllers.providers.hosted.alias.hosted_zones import LoadedZone
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
+from controllers.providers.hosted.served.monitor import ServedZoneMonitor, build_expectations
 from controllers.providers.hosted.servers import ServerSlice, live_endpoints
 from controllers.providers.hosted.zoneunit.publisher import (
     EXPIRATION_ANNOTATION,
@@ -105,6 +107,7 @@ class ZoneUnitReconciler:
         self._reporter = StatusReporter(context, delays_s, partial(ObjectReference.from_key, HOSTED_ZONES))
         self._caches: dict[ObjectKey, ZoneCache] = {}
         self._withdrawals = WithdrawalObserver(scheduler)
+        self.served = ServedZoneMonitor(NetworkDnsClient(), context.wall_clock, intervals.served_check_s)
 
     def forget_object(self, key: ObjectKey) -> None:
         """Drop the cached state of a deleted HostedZone."""
@@ -124,6 +127,7 @@ class ZoneUnitReconciler:
                 self._caches.pop(key, None)
                 self._aliases.forget(key)
                 self._dnssec.forget(key)
+                self.served.forget(key)
                 self._withdrawals.forget(view)
                 self._reporter.forget_zone(key)
                 return None
@@ -219,6 +223,11 @@ class ZoneUnitReconciler:
         withdrawals = self._withdrawals.observe(view, main, published, previous, self._context.wall_clock())
         zone = replace(zone, withdrawals=withdrawals)
 
+        parent_ds = outcome.keys.parent_ds if outcome.keys else frozenset()
+        wrong_answer = self.served.expect(view.key, build_expectations(publication.manifest, view.endpoints, parent_ds))
+        if zone.programmed.status is ConditionStatus.TRUE:  # Otherwise the known cause is the more useful message.
+            zone = replace(zone, programmed=wrong_answer or zone.programmed)
+
         if keys := outcome.keys:
             data = {**(zone.data or {}), **self._dnssec.report(main, keys, publication.manifest)}
             zone = replace(zone, data=data, programmed=keys.failure or zone.programmed)
@@ -255,6 +264,7 @@ class ZoneUnitReconciler:
             return Requeue(min(await self._renew_signatures(view.key), DELETION_POLL_S))
 
         self._dnssec.forget(view.key)
+        self.served.forget(view.key)
         if await self._publisher.unpublish(view, state):
             first = view.parts[0]
             self._emit_event(first, DELETED, f"This Zone no longer publishes {first.spec.zone.domain_name}.")
@@ -313,6 +323,7 @@ def setup_zone_unit_controller(
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)
     watches.watch(context.converted_classes, keys.zones_using_class, controller)
     watches.watch(probed, lambda zone: (zone,), controller)
+    watches.watch(reconciler.served.changed, lambda zone: (zone,), controller)
     watches.watch(dnssec.parents.checked, lambda zone: (zone,), controller)
     watches.watch(context.informers.zone_units, dnssec.parents.zones_for_parent, dnssec.parents.controller)
     watches.watch(dnssec.clock.jumped, dnssec.zones_for_clock_jump, controller)
@@ -333,4 +344,10 @@ def setup_zone_unit_controller(
     watches.on_delete(informers.hosted_zones, reconciler.forget_object)
     watches.watch(informers.hosted_zones, zones_for_hosted_zone, controller)
     watches.watch(informers.endpoint_slices, zones_for_endpoint_slice, controller)
-    return controller, *scheduler.controllers, aliases.controller, dnssec.parents.controller
+    return (
+        controller,
+        *scheduler.controllers,
+        aliases.controller,
+        dnssec.parents.controller,
+        reconciler.served.controller,
+    )

@@ -41,7 +41,13 @@ DEFINITIONS = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False
 )
 INTERVALS = Intervals(
-    pending_s=0.1, outage_s=0.6, page_retention_s=60.0, rejection_retry_s=1.0, resync_s=600.0, min_alias_refresh_s=0.1
+    served_check_s=None,  # The fake name servers answer no queries.
+    pending_s=0.1,
+    outage_s=0.6,
+    page_retention_s=60.0,
+    rejection_retry_s=1.0,
+    resync_s=600.0,
+    min_alias_refresh_s=0.1,
 )
 PARAMETERS: dict[str, Any] = {"nameServers": [{"name": "ns1.dns.test"}, {"name": "ns2.dns.test"}]}
 TIMEOUT_S = 60.0

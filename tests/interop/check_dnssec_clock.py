@@ -1,0 +1,85 @@
+"""A signed zone under a validating Unbound, while libfaketime makes the clock of `dns-api up` wrong."""
+
+from __future__ import annotations
+
+import shutil
+import socket
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from kube.config import connect
+from tests.interop.check_dnssec import resolve
+from tests.product.claim import claim, zone
+from tests.product.dnssec.signed import signed_class, until_phase, until_status
+from tests.product.harness import Harness
+from tests.product.product import ENTRY, Product
+from tests.product.test_restore import run_cli
+from tests.server.client import DnsClient
+from tools.polling import poll_until
+from tools.ports import free_port
+
+DOMAIN = "clock.example"
+LIBFAKETIME = "/usr/$LIB/faketime/libfaketimeMT.so.1"  # The dynamic loader expands $LIB.
+
+
+def _is_listening(server: DnsClient) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((server.host, server.port)) == 0
+
+
+@contextmanager
+def unbound(folder: Path, server: DnsClient, ds: str) -> Iterator[DnsClient]:
+    """Run a resolver that trusts a DS record and caches nothing, so that every answer is validated anew."""
+    resolver = DnsClient("127.0.0.1", free_port())
+    (config := folder / "unbound.conf").write_text(
+        f'server:\n interface: 127.0.0.1@{resolver.port}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'
+        f' do-not-query-localhost: no\n do-ip6: no\n cache-max-ttl: 0\n trust-anchor: "{DOMAIN}. DS {ds}"\n'
+        f"stub-zone:\n name: .\n stub-addr: {server.host}@{server.port}\n"
+        f"stub-zone:\n name: {DOMAIN}\n stub-addr: {server.host}@{server.port}\n"
+    )
+    with subprocess.Popen([shutil.which("unbound") or "/usr/sbin/unbound", "-d", "-c", config]) as process:
+        try:
+            poll_until(lambda: _is_listening(resolver), "Unbound", 60)
+            yield resolver
+        finally:
+            process.kill()
+
+
+async def test_zone_validates_during_and_after_clock_errors(tmp_path: Path) -> None:
+    def set_clock(offset: str) -> None:
+        (new := tmp_path / "next").write_text(offset)
+        new.replace(clock)
+
+    clock, product = tmp_path / "clock", Product(tmp_path)
+    set_clock("+0")
+    settings = (
+        f"FAKETIME_TIMESTAMP_FILE={clock}",
+        "FAKETIME_CACHE_DURATION=1",
+        "FAKETIME_DONT_FAKE_MONOTONIC=1",
+        "NO_FAKE_STAT=1",
+    )
+    product.entry = ("env", f"LD_PRELOAD={LIBFAKETIME}", *settings, *ENTRY)
+    product.start()
+    try:
+        async with connect(product.kubeconfig) as client:
+            harness = Harness(client, product.dns, "default", DOMAIN)
+            for manifest in (signed_class(harness), zone(DOMAIN)):
+                await harness.apply(manifest)
+            (ds,) = (await until_phase(harness, "WaitingForDS"))["ds"]
+            with unbound(tmp_path, product.dns, ds) as resolver:
+                for number, offset in enumerate(("+20d", "+0", "-45d", "+0")):
+                    set_clock(offset)
+                    is_wrong = offset != "+0"
+                    await until_status(
+                        harness, lambda status, is_wrong=is_wrong: ("clockWarning" in status) == is_wrong
+                    )  # type: ignore[misc]
+                    await harness.publish(claim(f"host{number}", "A", "192.0.2.1"))
+                    for name in ("host0", f"host{number}", "missing"):
+                        assert resolve(resolver, f"{name}.{DOMAIN}", "A") == "secure", offset
+            doctor = (await run_cli(product, "doctor")).stdout
+            assert "serves 1 zone" in doctor
+            assert "fails validation" not in doctor
+    finally:
+        product.stop()
