@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from cli.dnssec import read_bind_key
 from controllers.providers.hosted.dnssec.bind import format_key_files
-from controllers.providers.hosted.dnssec.keys import Role, generate_key, load_private_key
+from controllers.providers.hosted.dnssec.keys import KeyState, Role, generate_key, load_private_key
 
 
 @pytest.mark.parametrize("algorithm", [8, 13, 14, 15, 16])
@@ -28,3 +29,15 @@ def test_exported_key_is_read_back_and_signs_with_bind(algorithm: int, tmp_path:
             f"$TTL 60\n@ SOA ns.test. ns.test. 1 1 1 1 1\n@ NS ns.test.\n$INCLUDE {stem}.key\n"
         )
         subprocess.run(["dnssec-signzone", "-z", "z.test", stem], cwd=tmp_path, check=True, capture_output=True)
+
+
+@pytest.mark.parametrize(
+    ("role", "state", "signs"),
+    [(Role.KSK, KeyState.RETIRED, True), (Role.ZSK, KeyState.ACTIVE, True), (Role.ZSK, KeyState.PUBLISHED, False)],
+)
+def test_only_keys_that_sign_are_exported_as_active(role: Role, state: KeyState, signs: bool) -> None:
+    key, pem = generate_key(role, 13, 0, ())
+    private = load_private_key(key, pem)
+    assert private is not None
+    files = format_key_files("z.test", replace(key, state=state), private, 0)
+    assert any("Activate:" in text for text in files.values()) == signs

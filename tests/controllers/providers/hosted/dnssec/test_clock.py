@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from controllers.providers.hosted.dnssec.keys import CacheBound, ClockMargin
-from controllers.providers.hosted.dnssec.secret import RETIRE_ANNOTATION
+from controllers.providers.hosted.dnssec.secret import ABANDON_ANNOTATION, RETIRE_ANNOTATION
 from controllers.providers.hosted.dnssec.signer import ZoneSigner
 from controllers.providers.hosted.parameters import DAY_S
 from kube.errors import Forbidden
@@ -125,3 +125,13 @@ def test_margin_always_changes_the_snapshot() -> None:
     after_jump = ZoneSigner(HEADER, replace(signer.config, clock_margin=ClockMargin(0, 60, NOW)), signer.rrsets())
     after_jump.update(entries("www"), NOW)
     assert 0 < len(signatures(after_jump) - signatures(signer)) < len(signatures(signer))
+
+
+async def test_jump_does_not_end_a_reset_early(secure: Rig) -> None:
+    abandoned = secure.ids
+    secure.api.secrets.clear()
+    secure.annotate(ABANDON_ANNOTATION, abandoned)
+    secure.ds = []
+    await secure.run()
+    await set_clock(secure, DAY_S)
+    assert secure.ids == abandoned

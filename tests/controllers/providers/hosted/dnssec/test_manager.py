@@ -450,3 +450,11 @@ async def test_unused_keys_stay_behind_in_a_move(rig: Rig) -> None:
     move_to_other_namespace(rig, moved_from=KEY.namespace)
     rig.ds = [ds]
     assert await rig.run() == "Error: "
+
+
+async def test_status_keeps_earlier_keys_only_if_the_state_is_lost(secure: Rig) -> None:
+    secure.api.secrets.clear()
+    secure.status = {}
+    assert await secure.run() == BROKEN
+    secure.inputs = replace(secure.inputs, published=PublishedZone(is_signed=False))
+    assert await secure.run() == "Error: "

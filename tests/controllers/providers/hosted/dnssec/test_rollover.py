@@ -82,6 +82,7 @@ def test_restore_repairs_the_state_but_never_displaces_trusted_keys() -> None:
     rings = Timeline().ring, Timeline().ring, add_keys(KeyRing((), 1), (), NOW)[0]
     saved, trusted, fresh = (build_secret(ObjectKey("keys", "z"), ring, {})["data"] for ring in rings)
     assert merge_keys({STATE_ENTRY: "AAAA"}, saved) == saved
+    assert merge_keys(build_secret(ObjectKey("keys", "z"), KeyRing((), 1), {})["data"], saved) == saved
     assert merge_keys(trusted, saved) == trusted
     assert merge_keys(fresh, saved) == fresh | {STANDBY_ENTRY: saved[STATE_ENTRY]}
 
