@@ -15,6 +15,7 @@ import typer
 from pydantic import ValidationError
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
+from cli.output import escaped_output
 from cli.zone.manifests import dump_yaml
 
 _EXPECTED_VALUES: Final = {
@@ -36,7 +37,12 @@ _METAVARS: Final = {
 
 
 class RootGroup(TyperGroup):
-    """A command group that removes Python type names from help and validation errors."""
+    """The top-level command. It escapes all output, and removes Python type names from help and validation errors."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        # Without `color`, Typer would silently drop ANSI sequences from a pipe before they can be escaped.
+        with escaped_output():
+            return super().main(*args, **kwargs | {"color": True})
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # Typer's types are private.
         command = super().get_command(ctx, cmd_name)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Final
 
+from cli.output import escape_line
 from standalone.printing.age import format_age
 
 _GAP: Final = "   "
@@ -19,7 +20,7 @@ class TableWriter:
     widths: list[int] = field(default_factory=list)
 
     def format_rows(self, rows: Iterable[Sequence[str]]) -> list[str]:
-        rows = list(rows)
+        rows = [[escape_line(cell) for cell in row] for row in rows]
         for row in rows:
             self.widths += [0] * (len(row) - len(self.widths))
             for index, cell in enumerate(row):

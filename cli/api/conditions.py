@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
+from cli.output import escape_line
+
 Manifest = Mapping[str, Any]
 
 POSITIVE_CONDITIONS: Final = frozenset({"Accepted", "Programmed", "Ready", "Available", "Established", "NamesAccepted"})
@@ -97,7 +99,7 @@ def format_condition(obj: Manifest, condition: Mapping[str, Any]) -> str:
     """Format a condition as `Programmed is False (ProviderConflict): message`."""
     reason = f" ({condition['reason']})" if condition.get("reason") else ""
     message = f": {condition['message']}" if condition.get("message") else ""
-    text = f"{condition['type']} is {condition.get('status')}{reason}{message}"
+    text = escape_line(f"{condition['type']} is {condition.get('status')}{reason}{message}")
     if is_current(obj, condition):
         return text
     now, then = obj["metadata"].get("generation"), observed_generation(obj, condition)

@@ -22,6 +22,7 @@ from cli.api.connection import (
     run_with_client,
 )
 from cli.flags import with_option_groups
+from cli.output import escape_line
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.documents import Document, DocumentError, read_documents
@@ -280,6 +281,5 @@ def print_document_error(error: DocumentError) -> None:
     """Print to standard error, flushing standard output first to preserve the order."""
     sys.stdout.flush()
     suffix = f", {error.display_name}" if error.display_name else ""
-    typer.echo(
-        "\n".join([f"rejected: {error.location}{suffix}", *(f"  {message}" for message in error.messages)]), err=True
-    )
+    lines = [f"rejected: {error.location}{suffix}", *(f"  {message}" for message in error.messages)]
+    typer.echo("\n".join(map(escape_line, lines)), err=True)

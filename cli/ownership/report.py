@@ -16,6 +16,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemaini
 from rich.progress import Progress as Bar
 
 from cli.flags import OutputFormat, print_data
+from cli.output import escape_line
 from cli.table import TableWriter
 from kube.text import pluralize
 from ownership.entry import Entry
@@ -300,7 +301,7 @@ def format_summary(state: ZoneState, results: Sequence[OwnershipFinding]) -> str
 def print_lines(lines: Iterable[str], *, err: bool = False) -> None:
     """Print lines with control characters escaped, because zone data is untrusted."""
     for line in lines:
-        typer.echo("".join(each if each.isprintable() else ascii(each)[1:-1] for each in line), err=err)
+        typer.echo(escape_line(line), err=err)
 
 
 _LINE_PERIOD_S: Final = 5.0
@@ -313,7 +314,8 @@ def show_progress() -> Iterator[ProgressCallback]:
         yield _line_progress()
         return
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
-    with Bar(*columns, console=Console(stderr=True), transient=True) as bar:
+    terminal = Console(file=sys.__stderr__)  # The bar moves the cursor, which sys.stderr would escape.
+    with Bar(*columns, console=terminal, transient=True, redirect_stdout=False, redirect_stderr=False) as bar:
         tasks = {}
 
         def on_progress(description: str, done: int, total: int) -> None:

@@ -10,6 +10,7 @@ from typing import Annotated
 import structlog
 import typer
 
+from cli.output import escape_line, escape_text
 from kube.log_stream import nonblocking_stderr
 
 
@@ -31,24 +32,30 @@ LogFormatOption = Annotated[LogFormat, typer.Option("--log-format", help="Log ou
 
 def configure_logging(*, log_format: LogFormat, level: LogLevel) -> None:
     """Send structlog and standard library logs to standard error."""
-    renderer: structlog.types.Processor = (
-        structlog.processors.JSONRenderer()
-        if log_format is LogFormat.JSON
-        else structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty())
-    )
+    renderers: list[structlog.types.Processor] = [structlog.processors.JSONRenderer()]
+    if log_format is LogFormat.TEXT:
+        renderers = [_escape_fields, structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty())]
     structlog.configure(
         processors=[
             structlog.contextvars.merge_contextvars,
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True),
             structlog.processors.format_exc_info,
-            renderer,
+            *renderers,
         ],
         wrapper_class=structlog.make_filtering_bound_logger(logging.getLevelNamesMapping()[level.upper()]),
         logger_factory=structlog.WriteLoggerFactory(file=nonblocking_stderr()),
         cache_logger_on_first_use=True,
     )
     logging.basicConfig(handlers=[_LibraryHandler()])
+
+
+def _escape_fields(_logger: object, _level: str, event: structlog.types.EventDict) -> structlog.types.EventDict:
+    """Escape control characters. Logs are written to the file descriptor, so sys.stderr does not escape them."""
+    for name, value in event.items():
+        if isinstance(value, str):
+            event[name] = escape_text(value) if name == "exception" else escape_line(value)
+    return event
 
 
 class _LibraryHandler(logging.Handler):
