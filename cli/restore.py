@@ -134,29 +134,36 @@ async def _preflight(client: Client, backup: Objects, prune: bool, sources: bool
             f"RecordSet {key} is not in the backup; use --prune to delete it"
             for key in _added_record_sets(backup, live)
         )
+    if sources is None:
+        problems += (
+            f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
+            for ref in SOURCES
+            for key in backup[ref]
+            if key not in live[ref]
+        )
     for ref in RESOURCES:
         for key, saved in backup[ref].items():
-            current = live[ref].get(key)
-            if current is None:
-                if ref in SOURCES and sources is None:
-                    problems.append(
-                        f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
-                    )
-            elif _can_revive(ref, current, saved):
-                continue
-            elif _is_terminating(current) and not _is_terminating(saved):
-                problems.append(
-                    f"{ref.kind} {key} is terminating; wait until it is deleted, or fix what blocks its deletion"
-                )
-            elif ref in REPLACED and ref != ZONE_UNITS and current["spec"] != saved["spec"]:
-                try:
-                    with suppress(Conflict):
-                        await client.update(ref, current | {"spec": saved["spec"]}, dry_run=True)
-                except Invalid as error:
-                    problems.append(f"{ref.kind} {key} cannot be updated; delete it first: {error.message}")
+            if key in live[ref] and (problem := await _check_existing(client, ref, live[ref][key], saved)):
+                problems.append(f"{ref.kind} {key} {problem}")
     if problems:
         raise CommandError("\n  ".join(["cannot restore:", *problems]))
     return live
+
+
+async def _check_existing(client: Client, ref: ResourceRef, current: Object, saved: Object) -> str | None:
+    """Return the reason why an existing object cannot be reset to the backup, if there is one."""
+    if _can_revive(ref, current, saved):
+        return None
+    if _is_terminating(current) and not _is_terminating(saved):
+        return "is terminating; wait until it is deleted, or fix what blocks its deletion"
+    if ref not in REPLACED or ref == ZONE_UNITS or current["spec"] == saved["spec"]:
+        return None
+    try:
+        with suppress(Conflict):
+            await client.update(ref, current | {"spec": saved["spec"]}, dry_run=True)
+    except Invalid as error:  # An immutable field differs.
+        return f"cannot be updated; delete it first: {error.message}"
+    return None
 
 
 def _domain_conflicts(backup: Objects, live: Objects) -> Iterator[str]:
@@ -256,47 +263,43 @@ async def _write_with_retry(client: Client, ref: ResourceRef, saved: Object, uid
 
 async def _write(client: Client, ref: ResourceRef, saved: Object, uids: dict[str, str]) -> None:
     """Restore one object, and add its old and new UID to `uids`."""
-    namespace, name = ObjectKey.parse(saved)
-    desired = _build_manifest(ref, saved, uids)
-    try:
-        obj = await client.get(ref, namespace=namespace, name=name)
-    except NotFound:
-        obj, written = await client.create(ref, desired), True
-    else:
-        if _can_revive(ref, obj, saved):
-            await client.update(ref, obj | {"metadata": obj["metadata"] | {"finalizers": []}})
-            obj, written = await client.create(ref, desired), True
-        elif written := ref in REPLACED:
-            reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
-            obj = await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]})
-        elif ref == SECRETS and _is_dnssec(saved):
-            obj = await client.update(ref, obj | {"data": merge_keys(obj.get("data", {}), saved.get("data", {}))})
+    obj, was_reset = await _create_or_reset(client, ref, saved, _build_manifest(ref, saved, uids))
     uids[saved["metadata"]["uid"]] = obj["metadata"]["uid"]
-    if written and ref == ZONE_UNITS:
+    if not was_reset:
+        return
+    key = ObjectKey.parse(saved)._asdict()
+    if ref == ZONE_UNITS:
         await client.update(ref, obj | {"status": saved["status"]}, subresource="status")
-    elif written and (status := _saved_status(ref, saved)):
+    elif status := _saved_status(ref, saved):
         patch = {"status": _with_generation(status, obj["metadata"].get("generation", 0))}
-        await client.patch_merge(ref, patch, namespace=namespace, name=name, subresource="status")
+        await client.patch_merge(ref, patch, **key, subresource="status")
     managers = saved["metadata"].get("managedFields", ())
-    if written and any(each["operation"] == "Apply" for each in managers):
+    if any(each["operation"] == "Apply" for each in managers):
         # The writes above took over the changed fields, so server-side apply could no longer change or remove them.
-        await client.patch_merge(ref, {"metadata": {"managedFields": managers}}, namespace=namespace, name=name)
-    if _is_terminating(saved) and written:
-        await client.delete(ref, namespace=namespace, name=name)
+        await client.patch_merge(ref, {"metadata": {"managedFields": managers}}, **key)
+    if _is_terminating(saved):
+        await client.delete(ref, **key)
+
+
+async def _create_or_reset(client: Client, ref: ResourceRef, saved: Object, desired: Object) -> tuple[Object, bool]:
+    """Return the stored object, and whether it now is the one from the backup."""
+    try:
+        obj = await client.get(ref, **ObjectKey.parse(saved)._asdict())
+    except NotFound:
+        return await client.create(ref, desired), True
+    if _can_revive(ref, obj, saved):
+        await client.update(ref, obj | {"metadata": obj["metadata"] | {"finalizers": []}})
+        return await client.create(ref, desired), True
+    if ref in REPLACED:
+        reset = {field: desired["metadata"].get(field) for field in ("labels", "annotations", "managedFields")}
+        return await client.update(ref, obj | {"metadata": obj["metadata"] | reset, "spec": desired["spec"]}), True
+    if ref == SECRETS and _is_dnssec(saved):
+        obj = await client.update(ref, obj | {"data": merge_keys(obj.get("data", {}), saved.get("data", {}))})
+    return obj, False
 
 
 def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Object:
-    old = saved["metadata"]
-    metadata = {
-        field: old[field] for field in ("namespace", "name", "labels", "annotations", "managedFields") if field in old
-    }
-    if finalizers := [name for name in old.get("finalizers", ()) if GROUP in name]:
-        metadata["finalizers"] = finalizers
-    # The garbage collector would delete an object whose owner has an unknown UID.
-    if owners := [
-        owner | {"uid": uids[owner["uid"]]} for owner in old.get("ownerReferences", ()) if owner["uid"] in uids
-    ]:
-        metadata["ownerReferences"] = owners
+    metadata = _build_metadata(saved["metadata"], uids)
     obj: Object = _without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
     spec = obj.get("spec", {})
     if ref == HOSTED_ZONES and "serial" in spec and "soaSignatures" not in spec:  # Only the manager can sign a serial.
@@ -306,6 +309,17 @@ def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Ob
     elif ref == SERVICES and spec.get("clusterIP") != "None":
         obj["spec"] = _without(spec, "clusterIP", "clusterIPs")
     return obj
+
+
+def _build_metadata(saved: Object, uids: dict[str, str]) -> Object:
+    kept = ("namespace", "name", "labels", "annotations", "managedFields")
+    metadata = {field: saved[field] for field in kept if field in saved}
+    if finalizers := [name for name in saved.get("finalizers", ()) if GROUP in name]:
+        metadata["finalizers"] = finalizers
+    # The garbage collector would delete an object whose owner has an unknown UID.
+    if owners := [owner for owner in saved.get("ownerReferences", ()) if owner["uid"] in uids]:
+        metadata["ownerReferences"] = [owner | {"uid": uids[owner["uid"]]} for owner in owners]
+    return metadata
 
 
 def _saved_status(ref: ResourceRef, saved: Object) -> Object:
@@ -330,49 +344,94 @@ def _with_generation(value: Any, generation: int) -> Any:
 
 
 def _merge_units(backup: Objects, live: Objects, pruned: set[ObjectKey]) -> Iterator[tuple[ObjectKey, Object]]:
-    """Yield ZoneUnits with the backed-up owners and the newest provider state.
+    """Yield the ZoneUnits of the restored zones, with the backed-up owners and the newest provider state."""
+    live_by_zone = _group_by_zone(live[ZONE_UNITS])
+    for zone, saved_parts in _group_by_zone(backup[ZONE_UNITS]).items():
+        live_parts = live_by_zone.get(zone, {})
+        saved_items = _SavedItems(saved_parts.values())
+        states = _provider_states([*saved_parts.values(), *live_parts.values()])
+        for key, unit in (live_parts | saved_parts).items():
+            current = live_parts.get(key, {"spec": {}})
+            items = _items_of(saved_parts[key]) if key in saved_parts else []
+            items += saved_items.select_later(_items_of(current), pruned)
+            spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
+            newest = current.get("status") or _without(unit.get("status", {}), "withdrawals")
+            status = _without_conditions(newest) | {"recordSets": _take_states(states, items)}
+            yield key, unit | {"spec": spec, "status": status}
 
-    Later items stay unless they conflict with the backup, so that the provider can still delete their records.
-    """
-    zones = {_zone_of(unit) for unit in backup[ZONE_UNITS].values()}
-    owners: set[tuple[ObjectKey, ObjectKey]] = set()
-    types: dict[tuple[ObjectKey, str], set[str]] = {}
-    for unit in backup[ZONE_UNITS].values():
-        for item in unit["spec"].get("recordSets", ()):
-            owners.add((_zone_of(unit), _owner_of(item)))
-            types.setdefault((_zone_of(unit), item["name"]), set()).add(item["type"])
-    # Provider state is keyed by record, so that a restored owner takes over its successor's record IDs.
-    states: dict[tuple[ObjectKey, str, str], Object] = {}
-    for unit in (*backup[ZONE_UNITS].values(), *live[ZONE_UNITS].values()):
-        results = {_owner_of(result): result for result in unit.get("status", {}).get("recordSets", ())}
-        for item in sorted(unit["spec"].get("recordSets", ()), key=lambda item: bool(item.get("deletionRequested"))):
-            if (result := results.get(_owner_of(item))) and result.get("provider"):
-                states[_zone_of(unit), item["name"], item["type"]] = _without(result, "conditions")
-    for key, unit in (live[ZONE_UNITS] | backup[ZONE_UNITS]).items():
-        zone, current = _zone_of(unit), live[ZONE_UNITS].get(key, {"spec": {}})
-        if zone not in zones:
-            continue
-        items = list(unit["spec"].get("recordSets", ())) if key in backup[ZONE_UNITS] else []
-        for item in current["spec"].get("recordSets", ()):
-            taken = types.get((zone, item["name"]), set())
-            if (zone, _owner_of(item)) in owners or item["type"] in taken:
-                continue
+
+def _group_by_zone(units: dict[ObjectKey, Object]) -> dict[ObjectKey, dict[ObjectKey, Object]]:
+    groups: dict[ObjectKey, dict[ObjectKey, Object]] = {}
+    for key, unit in units.items():
+        groups.setdefault(_zone_of(unit), {})[key] = unit
+    return groups
+
+
+class _SavedItems:
+    """The items of one zone in the backup."""
+
+    def __init__(self, parts: Iterable[Object]) -> None:
+        self._owners: set[ObjectKey] = set()
+        self._types_by_name: dict[str, set[str]] = {}
+        for part in parts:
+            for item in _items_of(part):
+                self._owners.add(_owner_of(item))
+                self._types_by_name.setdefault(item["name"], set()).add(item["type"])
+
+    def select_later(self, live_items: Iterable[Object], pruned: set[ObjectKey]) -> Iterator[Object]:
+        """Yield the items that were added after the backup and stay, so that the provider can still delete them."""
+        for item in live_items:
+            saved_types = self._types_by_name.get(item["name"], set())
+            if _owner_of(item) in self._owners or item["type"] in saved_types:
+                continue  # A restored item takes its place.
+            conflicts_with_cname = bool(saved_types) and "CNAME" in {item["type"], *saved_types}
             if _owner_of(item) in pruned:
-                items.append(item | {"deletionRequested": True})
-            elif not taken or "CNAME" not in {item["type"], *taken}:
-                items.append(item)
-        spec = unit["spec"] | {"recordSets": items, "withdrawals": current["spec"].get("withdrawals")}
-        newest = current.get("status") or _without(unit.get("status", {}), "withdrawals")
-        status = _without(newest, "conditions", "observedGeneration")
-        if "zone" in status:
-            status["zone"] = _without(status["zone"], "conditions")
-        # During a handover, two items have the same record. The terminating one keeps its state.
-        status["recordSets"] = [
-            state | {field: item[field] for field in ("recordSetNamespace", "recordSetName")}
-            for item in sorted(items, key=lambda item: not item.get("deletionRequested"))
-            if (state := states.pop((zone, item["name"], item["type"]), None))
-        ]
-        yield key, unit | {"spec": spec, "status": status}
+                yield item | {"deletionRequested": True}
+            elif not conflicts_with_cname:
+                yield item
+
+
+def _provider_states(parts: Iterable[Object]) -> dict[tuple[str, str], Object]:
+    """Return the last status entry with provider state for each name and type.
+
+    The key is not the owner, so that a restored RecordSet takes over the record IDs of the one that replaced it.
+    """
+    states = {}
+    for part in parts:
+        results = {_owner_of(result): result for result in part.get("status", {}).get("recordSets", ())}
+        for item in sorted(_items_of(part), key=_is_being_deleted):
+            result = results.get(_owner_of(item), {})
+            if result.get("provider"):
+                states[item["name"], item["type"]] = _without(result, "conditions")
+    return states
+
+
+def _take_states(states: dict[tuple[str, str], Object], items: Iterable[Object]) -> list[Object]:
+    """Return status entries for `items`, and remove them from `states` so that each has one owner."""
+    entries = []
+    # During a replacement, two items have the same record. The one that is being deleted keeps its state.
+    for item in sorted(items, key=_is_being_deleted, reverse=True):
+        state = states.pop((item["name"], item["type"]), None)
+        if state:
+            owner = {field: item[field] for field in ("recordSetNamespace", "recordSetName")}
+            entries.append(state | owner)
+    return entries
+
+
+def _without_conditions(status: Object) -> Object:
+    """Remove what describes the earlier spec, so that nothing counts as programmed until the provider has run."""
+    status = _without(status, "conditions", "observedGeneration")
+    if "zone" in status:
+        status["zone"] = _without(status["zone"], "conditions")
+    return status
+
+
+def _items_of(unit: Object) -> list[Object]:
+    return list(unit["spec"].get("recordSets", ()))
+
+
+def _is_being_deleted(item: Object) -> bool:
+    return bool(item.get("deletionRequested"))
 
 
 def _zone_of(unit: Object) -> ObjectKey:

@@ -83,15 +83,22 @@ def parse_resource_args(kinds: ResourceMapper, args: Sequence[str]) -> list[Reso
     """Parse `TYPE[,TYPE…] [NAME…]` or `TYPE/NAME…`, dropping duplicates. Raises CommandError."""
     if not args:
         raise CommandError("specify a resource as TYPE, TYPE NAME or TYPE/NAME, such as zones or zone/example")
-    slashed = [arg for arg in args if "/" in arg]
-    if slashed and len(slashed) < len(args):
-        raise CommandError(f"cannot mix {slashed[0]!r} with bare names: use TYPE NAME… or TYPE/NAME…, not both")
-    if slashed:
-        return list(dict.fromkeys(resource_arg for arg in args for resource_arg in _parse_type_and_name(kinds, arg)))
+    if slashed := [arg for arg in args if "/" in arg]:
+        if len(slashed) < len(args):
+            raise CommandError(f"cannot mix {slashed[0]!r} with bare names: use TYPE NAME… or TYPE/NAME…, not both")
+        parsed = [each for arg in args for each in _parse_type_and_name(kinds, arg)]
+    else:
+        parsed = list(_parse_types_then_names(kinds, args))
+    return list(dict.fromkeys(parsed))
+
+
+def _parse_types_then_names(kinds: ResourceMapper, args: Sequence[str]) -> Iterator[ResourceArg]:
     if "" in args:
         raise CommandError("resource types and names must not be empty")
-    found = [kind for arg in args[0].split(",") if arg for kind in kinds.resolve(arg)]
-    return list(dict.fromkeys(ResourceArg(kind, name) for kind in found for name in args[1:] or [""]))
+    types, *names = args
+    for text in filter(None, types.split(",")):
+        for kind in kinds.resolve(text):
+            yield from (ResourceArg(kind, name) for name in names or [""])
 
 
 def _parse_type_and_name(kinds: ResourceMapper, arg: str) -> Iterator[ResourceArg]:

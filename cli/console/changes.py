@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
 import typer
 
@@ -16,6 +16,7 @@ from cli.api.connection import CommandError, format_api_error, parse_causes
 from cli.console.cluster import find_problems, guard_hash, zone_path
 from cli.console.pages import PAGE_SIZE, paginate
 from cli.console.server import Page, Redirect, Request
+from cli.plan.report import PlanReport
 from cli.record.access import Reader, is_partial
 from cli.record.changes import (
     Change,
@@ -52,6 +53,7 @@ from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
+from zonemodel.name import APEX, OwnerName
 from zonemodel.records import BODY_FIELDS, RecordType
 from zonemodel.records.address import format_address
 from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text
@@ -139,72 +141,120 @@ async def _read_selected(request: Request, records: Sequence[Record]) -> Record 
 
 async def edit_record(request: Request) -> Page | Redirect:
     """Add a record, or edit or delete the RecordSet named by the `key` field."""
-    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    zone = await request.cluster.zone(request.path)
     records = await request.cluster.records(zone)
     old = await _read_selected(request, records)
-    form, deleting = {"type": "A", **request.form}, "delete" in request.form
+    if old:
+        editor = ZoneEditor(zone, [old], old.key.namespace, force=True)
+    else:
+        editor = ZoneEditor(zone, records, _record_namespace(request, zone), force=True)
+
+    if "delete" in request.form:
+        if not old:
+            return Redirect(zone_path(zone), "The record has already been deleted.")
+        return await _review(request, zone, editor.delete(old.name, old.type))
+
+    form, errors = _record_form(request, old), dict[str, str]()
+    conflict = _was_changed_meanwhile(request, old)
+    is_submitted = request.is_post and "back" not in form
+    if is_submitted and not conflict and (fields := _parse_record_form(form, zone, errors)):
+        with _collect(errors):
+            return await _review(request, zone, editor.set(*fields) if old else editor.add(*fields))
+
+    status = 422 if errors else 200
+    shown = {"form": form, "old": old, "version": _version(old), "conflict": conflict, "current": _lines(old)}
+    choices = {"types": list(RecordType), "examples": EXAMPLES}
+    return Page("record", 409 if conflict else status, zone=zone, errors=errors, **choices, **shown)
+
+
+def _record_form(request: Request, old: Record | None) -> dict[str, str]:
+    """Return the values of the form's fields. The name and type of an existing record cannot be edited."""
+    form = {"type": "A", **request.form}
     if old:
         form |= {"name": old.name, "type": old.type}
-        form |= {} if request.is_post else {"ttl": str(old.ttl or ""), "values": "\n".join(old.values)}
-    elif deleting:
-        return Redirect(zone_path(zone), "The record has already been deleted.")
-    editor = ZoneEditor(
-        zone, [old] if old else records, old.key.namespace if old else _record_namespace(request, zone), force=True
-    )
-    if old and deleting:
-        return await _review(request, zone, editor.delete(old.name, old.type))
-    conflict = request.field("version") != _version(old) if request.is_post else "key" in form and not old
-    if request.is_post and not conflict and "back" not in form:
-        values = [line.strip() for line in request.field("values").split("\n") if line.strip()]
-        with _collect(errors):
-            name = relative_name(form.get("name", "").strip() or "@", zone)
-        with _collect(errors):
-            ttl = parse_ttl(request.field("ttl")) if request.field("ttl") else None
-        with _collect(errors):
-            kind = parse_type(form["type"])
-            for value in values:
-                parse_value(kind, value, zone["spec"]["domainName"])
-            if not errors:
-                return await _review(request, zone, (editor.set if old else editor.add)(name, kind, values, ttl))
-    status = 409 if conflict else 422 if errors else 200
-    shown = {"form": form, "old": old, "version": _version(old), "conflict": conflict, "current": _lines(old)}
-    return Page("record", status, zone=zone, errors=errors, types=list(RecordType), examples=EXAMPLES, **shown)
+    if old and not request.is_post:
+        form |= {"ttl": str(old.ttl or ""), "values": "\n".join(old.values)}
+    return form
+
+
+def _was_changed_meanwhile(request: Request, old: Record | None) -> bool:
+    """Return whether the record changed after the user opened the form, or was deleted before that."""
+    if request.is_post:
+        return request.field("version") != _version(old)
+    return "key" in request.form and old is None
+
+
+class _RecordFields(NamedTuple):
+    name: OwnerName
+    kind: RecordType
+    values: list[str]
+    ttl: int | None
+
+
+def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str, str]) -> _RecordFields | None:
+    """Parse the form, or return None after adding an error for each invalid field."""
+    values = [line.strip() for line in form.get("values", "").split("\n") if line.strip()]
+    with _collect(errors):
+        name = relative_name(form.get("name", "").strip() or APEX, zone)
+    with _collect(errors):
+        ttl = parse_ttl(form["ttl"]) if form.get("ttl", "").strip() else None
+    with _collect(errors):
+        kind = parse_type(form["type"])
+        for value in values:
+            parse_value(kind, value, zone["spec"]["domainName"])
+    return None if errors else _RecordFields(name, kind, values, ttl)
 
 
 async def _review(
     request: Request, zone: Manifest, changes: list[Change], notes: Sequence[str] = ()
 ) -> Page | Redirect:
     """Show the plan for `changes`, or apply them if the request confirms that plan."""
-    client, changes = request.cluster.client, [each for each in changes if each.old != each.new]
+    changes = [each for each in changes if each.old != each.new]
     token = hashlib.sha256(repr([(_version(each.old), each.format_lines()) for each in changes]).encode()).hexdigest()
     if request.is_post and request.field("confirm") == token:
-        state = await _await_outcome(request, await apply_changes(client, changes, FIELD_MANAGER))
-        subject = changes[0].record if len(changes) == 1 else pluralize(len(changes), "record set")
-        verb = "Saved" if any(each.new for each in changes) else "Deleted"
-        is_large = len(await request.cluster.records(zone)) > PAGE_SIZE
-        search = f"?q={changes[0].record.fqdn}" if is_large and len(changes) == 1 else ""
-        return Redirect(zone_path(zone) + search, f"{verb} {subject}. {state}")
+        return await _apply(request, zone, changes)
     report = await plan_changes(request.cluster, changes)
-    warnings = [
-        f"{each.old} is managed by {each.old.owner.name}, which may undo this change; {each.old.owner.hint}."
-        for each in changes
-        if each.old and each.old.owner
-    ]
-    if report is None:
-        warnings.append(
-            "The change is valid, but your permissions do not allow checking grants and conflicts in advance."
-        )
-    written, rejected = {each.new.key for each in changes if each.new}, list[str]()
-    for planned in report.plan.zones if report else ():
-        if planned.guard_result:
-            warnings.append("The change guard will block this change until you approve it.")
-        for each in planned.record_sets:
-            if each.result and each.result.status == "False":
-                (rejected if each.key in written else warnings).append(
-                    f"{each.owner} {each.type}: {each.result.message}"
-                )
+    warnings, rejected = _predicted_problems(report, changes)
+    notes = [*notes, *_owner_warnings(changes), *warnings]
     rows = [(each.record.name, each.record.type, _lines(each.old), _lines(each.new)) for each in changes]
-    return _plan_page(request, zone, token, rows=rows, notes=[*notes, *warnings], rejected=rejected, report=report)
+    return _plan_page(request, zone, token, rows=rows, notes=notes, rejected=rejected, report=report)
+
+
+async def _apply(request: Request, zone: Manifest, changes: Sequence[Change]) -> Redirect:
+    state = await _await_outcome(request, await apply_changes(request.cluster.client, changes, FIELD_MANAGER))
+    verb = "Saved" if any(each.new for each in changes) else "Deleted"
+    if len(changes) != 1:
+        return Redirect(zone_path(zone), f"{verb} {pluralize(len(changes), 'record set')}. {state}")
+    record, path = changes[0].record, zone_path(zone)
+    if len(await request.cluster.records(zone)) > PAGE_SIZE:  # The record may not be on the first page.
+        path += f"?q={record.fqdn}"
+    return Redirect(path, f"{verb} {record}. {state}")
+
+
+def _owner_warnings(changes: Sequence[Change]) -> Iterator[str]:
+    for old in (each.old for each in changes):
+        if old and old.owner:
+            yield f"{old} is managed by {old.owner.name}, which may undo this change; {old.owner.hint}."
+
+
+def _predicted_problems(report: PlanReport | None, changes: Sequence[Change]) -> tuple[list[str], list[str]]:
+    """Return warnings, and the reasons for which the written RecordSets would be rejected."""
+    if report is None:
+        return ["The change is valid, but your permissions do not allow checking grants and conflicts in advance."], []
+    written = {each.new.key for each in changes if each.new}
+    warnings, rejections = [], []
+    for zone in report.plan.zones:
+        if zone.guard_result:
+            warnings.append("The change guard will block this change until you approve it.")
+        for each in zone.record_sets:
+            if each.result is None or each.result.status != "False":
+                continue
+            message = f"{each.owner} {each.type}: {each.result.message}"
+            if each.key in written:
+                rejections.append(message)
+            else:
+                warnings.append(message)
+    return warnings, rejections
 
 
 async def _await_outcome(request: Request, written: list[Change]) -> str:

@@ -13,7 +13,7 @@ from typing import Any, Final
 from aiohttp import web
 
 from cli.api.connection import CommandError
-from cli.console.cluster import find_problems, zone_path
+from cli.console.cluster import Cluster, find_problems, zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.doctor.command import build_checks, run_check
 from cli.record.access import is_partial
@@ -23,18 +23,19 @@ from cli.verify import VerifyRequest, build_probe_plan, compare, desired_record_
 from cli.zone.command import gather, missing_settings
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.history import format_content, read_history
-from cli.zone.manifests import zone_ref_key
+from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
 from controllers.probe.answer import ProbeRecord, build_question
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
+from controllers.probe.round import ProbeRound
 from controllers.providers.external.comparison import format_answer
 from controllers.providers.external.config import ExternalConfig
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
-from zonemodel.name import NameTree
+from zonemodel.name import Fqdn, NameTree, OwnerName
 from zonemodel.records import RecordType
 from zonemodel.zonefile.codec import format_zone_file
 
@@ -102,25 +103,14 @@ async def trace(request: Request) -> Page:
         name = relative_name(text, zone)
     except InputError as error:
         return Page("trace", 422, errors={"name": str(error).partition(";")[0]})
-    found = await cluster.records(zone)
-    owner = NameTree.from_owners(each.name for each in found).matching_owner(name)
-    cuts = [each for each in found if each.type in ("NS", "DNAME") and name.endswith(f".{each.name}")]
-    matches = cuts[:1] or [each for each in found if each.name == owner]
-    name = cuts[0].name if cuts else name
-    types = sorted({each.type for each in matches}) or [RecordType.PTR if "arpa" in parse_name(text) else RecordType.A]
+    name, matches = _find_answering_records(await cluster.records(zone), name)
+    types = sorted({each.type for each in matches})
+    if not types:  # Show what the servers say about a name that has no records.
+        types = [RecordType.PTR if "arpa" in parse_name(text) else RecordType.A]
+    probed = await _probe(cluster, zone, [ProbeRecord(name, kind.code) for kind in types])
 
-    key, domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
-    options = VerifyRequest(key.name, key.namespace, (), (), QUERY_TIMEOUT_S, cluster.system_namespace)
-    plan = ProbePlan(domain, (), timeout_s=QUERY_TIMEOUT_S)
-    with suppress(Forbidden):  # Without access to the ZoneClass, follow the delegation.
-        plan = plan if is_partial(zone) else await build_probe_plan(cluster.client, parse_zone(zone), (), options)
-    plan = replace(plan, records=tuple(ProbeRecord(name, kind.code) for kind in types))
-    probed = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
-
-    claims = [parse_record_set({**each.manifest, "spec": {**each.manifest["spec"], "name": name}}) for each in matches]
-    claims = [each for each in claims if has_body(each) and not is_rejected(each)]
-    compared = compare(probed, claims, [desired_record_set(each, domain) for each in claims])
-    results = {(row.server, row.desired.type): row.result for row in compared}
+    domain = zone["spec"]["domainName"]
+    results = _compare_answers(probed, matches, name, domain)
     answers = [
         (server, kind, format_answer(answer), answer.ttl_s, results.get((server, kind)))
         for kind in types
@@ -128,6 +118,40 @@ async def trace(request: Request) -> Page:
     ]
     problems = find_problems(zone, matches)
     return Page("trace", zone=zone, records=matches, answers=answers, warnings=probed.errors, problems=problems)
+
+
+def _find_answering_records(records: Sequence[Record], name: OwnerName) -> tuple[OwnerName, list[Record]]:
+    """Return the name to query, and the records that answer for it directly or through a wildcard.
+
+    A delegation or DNAME above `name` hides everything below it, so it is traced instead.
+    """
+    for record in records:
+        if record.type in ("NS", "DNAME") and name.endswith(f".{record.name}"):
+            return record.name, [record]
+    owner = NameTree.from_owners(each.name for each in records).matching_owner(name)
+    return name, [each for each in records if each.name == owner]
+
+
+async def _probe(cluster: Cluster, zone: Manifest, questions: Sequence[ProbeRecord]) -> ProbeRound:
+    """Query the servers that `dns-api verify` uses. Without access to the Zone or its class, follow the delegation."""
+    plan = ProbePlan(zone["spec"]["domainName"], (), timeout_s=QUERY_TIMEOUT_S)
+    if not is_partial(zone):
+        key = ObjectKey.parse(zone)
+        options = VerifyRequest(key.name, key.namespace, (), (), QUERY_TIMEOUT_S, cluster.system_namespace)
+        with suppress(Forbidden):
+            plan = await build_probe_plan(cluster.client, parse_zone(zone), (), options)
+    return await Prober(NetworkDnsClient(), ExternalConfig().port).probe(replace(plan, records=tuple(questions)))
+
+
+def _compare_answers(
+    probed: ProbeRound, records: Sequence[Record], name: OwnerName, domain: Fqdn
+) -> dict[tuple[str, RecordType], str]:
+    """Return the result of the comparison by server and type."""
+    # A wildcard's records are expected at the queried name.
+    claims = [parse_record_set({**each.manifest, "spec": {**each.manifest["spec"], "name": name}}) for each in records]
+    claims = [each for each in claims if has_body(each) and not is_rejected(each)]
+    rows = compare(probed, claims, [desired_record_set(each, domain) for each in claims])
+    return {(row.server, row.desired.type): row.result for row in rows}
 
 
 async def export(request: Request) -> web.Response:

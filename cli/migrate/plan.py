@@ -12,17 +12,18 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import product
 from typing import Final
 
 from cli.zone.builder import ImportTarget, Manifest
-from cli.zone.importer import import_zone
+from cli.zone.importer import ZoneImport, import_zone
 from cli.zone.sources import ADDRESS_TYPES, SourceZone
 from controllers.api.endpoint import ADOPTION_ANNOTATION
 from controllers.core.pattern import MAX_PATTERN_CHARS
 from controllers.core.webhook.claims import validate_grants
 from controllers.registry import REGISTRATIONS
 from zonemodel.field import Field
-from zonemodel.name import APEX, Fqdn
+from zonemodel.name import APEX, Fqdn, owner_fqdn
 from zonemodel.records import TYPES_BY_CODE, RecordType
 from zonemodel.records.model import NotTextError, name_text
 
@@ -161,53 +162,89 @@ class MigrationPlan:
 def plan_migration(zone: SourceZone, options: MigrationOptions) -> MigrationPlan:
     """Build adoption manifests for the record sets that external-dns manages. Raises ZoneImportError."""
     domain = Fqdn(name_text(zone.origin))
-    rrsets = {
-        (name_text(each.owner), TYPES_BY_CODE[each.rdtype]): each
-        for each in zone.rrsets
-        if each.rdtype in TYPES_BY_CODE
-    }
-    aliases = {(name_text(each.owner), each.type): each for each in zone.aliases}
-    existing = rrsets.keys() | aliases.keys()
+    records = _ZoneRecords(zone)
     entries = [
         each for each in parse_entries(_txt_values(zone), options.affix) if options.owner_id in (None, each.owner)
     ]
     warnings: list[str] = []
-    owned = dict(_find_owned(entries, existing, warnings))
+    owned = dict(_find_owned(entries, records.keys, warnings))
+
+    # Each record set of external-dns is left to its source, or copied to a RecordSet.
     left = {key: entry for key, entry in sorted(owned.items()) if _is_left_to_source(key, entry, options)}
-    notes = [f"{name} {kind}: skipped; published from {entry.resource}" for (name, kind), entry in left.items()]
-    if not options.apex_namespace and {(domain, kind) for kind in ADDRESS_TYPES} & (existing - owned.keys()):
-        notes.append(f"{domain}: the apex has no registry entry; if a workload publishes it, pass --apex-namespace")
-    # Copying the addresses that an alias resolves to would pin them.
-    flattened = {
-        name
-        for (name, kind), entry in owned.items()
-        if entry.type is RecordType.CNAME and (name, kind) in rrsets and kind in ADDRESS_TYPES
-    }
-    static = sorted(owned.keys() - left.keys())
-    warnings += (
-        f"{name} CNAME: this is an alias record, and its target cannot be read from DNS; use --route53"
-        for name in sorted(flattened.intersection(name for name, _ in static))
-    )
-    static = [(name, kind) for name, kind in static if name not in flattened or kind not in ADDRESS_TYPES]
-    selected = replace(
-        zone,
-        rrsets=[rrsets[key] for key in static if key in rrsets],
-        aliases=[aliases[key] for key in static if key in aliases],
-    )
-    result = import_zone(selected, options.target)
-    warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.skipped if each.type in REGISTRY_TYPES)
-    warnings += (f"{each.name} {each.type}: {each.detail}" for each in result.changed)
+    copied = {key: entry for key, entry in sorted(owned.items()) if key not in left}
+    warnings += _drop_flattened_aliases(copied, records)
+    result = import_zone(records.select(copied), options.target)
+    warnings += _import_warnings(result)
+
     _add_adoption(result.manifests, options)
-    if grants := _build_grants(domain, left, options):
-        result.manifests[0]["spec"]["allowedRecordSets"] = grants
-        errors = validate_grants(Field("spec.allowedRecordSets", grants))
-        warnings += (f"{error}; combine the grants before you apply the Zone" for error in errors)
+    _add_descriptions(result, owned)
+    warnings += _add_grants(result.manifests[0], _build_grants(domain, left, options))
+
+    notes = [f"{name} {kind}: skipped; published from {entry.resource}" for (name, kind), entry in left.items()]
+    unowned = records.keys - owned.keys()
+    if not options.apex_namespace and any((domain, kind) in unowned for kind in ADDRESS_TYPES):
+        notes.append(f"{domain}: the apex has no registry entry; if a workload publishes it, pass --apex-namespace")
+    untouched = unowned - {(each.txt_name, RecordType.TXT) for each in entries}
+    return MigrationPlan(
+        domain, result.manifests, tuple(warnings), (*notes, *result.warnings), len(owned), len(untouched)
+    )
+
+
+class _ZoneRecords:
+    """The record sets and aliases of a zone, by absolute name and type."""
+
+    def __init__(self, zone: SourceZone) -> None:
+        self._zone = zone
+        self.rrsets = {
+            (name_text(each.owner), TYPES_BY_CODE[each.rdtype]): each
+            for each in zone.rrsets
+            if each.rdtype in TYPES_BY_CODE
+        }
+        self.aliases = {(name_text(each.owner), each.type): each for each in zone.aliases}
+        self.keys: set[_Key] = {*self.rrsets, *self.aliases}
+
+    def select(self, keys: Collection[_Key]) -> SourceZone:
+        rrsets = [self.rrsets[key] for key in keys if key in self.rrsets]
+        aliases = [self.aliases[key] for key in keys if key in self.aliases]
+        return replace(self._zone, rrsets=rrsets, aliases=aliases)
+
+
+def _drop_flattened_aliases(copied: dict[_Key, RegistryEntry], records: _ZoneRecords) -> list[str]:
+    """Remove the aliases that were read as addresses, because a copy would pin them. Returns a warning for each.
+
+    external-dns registers an alias as a CNAME, and DNS answers contain only the addresses that it resolves to.
+    """
+    names = {
+        name
+        for (name, kind), entry in copied.items()
+        if entry.type is RecordType.CNAME and kind in ADDRESS_TYPES and (name, kind) in records.rrsets
+    }
+    for key in product(names, ADDRESS_TYPES):
+        copied.pop(key, None)
+    problem = "this is an alias record, and its target cannot be read from DNS; use --route53"
+    return [f"{name} CNAME: {problem}" for name in sorted(names)]
+
+
+def _import_warnings(result: ZoneImport) -> Iterator[str]:
+    # The source also lists unreadable records of types that external-dns never manages.
+    yield from (f"{each.name} {each.type}: {each.detail}" for each in result.skipped if each.type in REGISTRY_TYPES)
+    yield from (f"{each.name} {each.type}: {each.detail}" for each in result.changed)
+
+
+def _add_descriptions(result: ZoneImport, owned: Mapping[_Key, RegistryEntry]) -> None:
     for manifest in result.record_sets:
-        name = f"{manifest['spec']['name']}.{domain}".removeprefix(f"{APEX}.")
-        entry = owned.get((name, RecordType(manifest["spec"]["type"])))
+        spec = manifest["spec"]
+        entry = owned.get((owner_fqdn(spec["name"], result.domain), RecordType(spec["type"])))
         manifest["metadata"]["annotations"] = {"dns.appthrust.io/description": _description(entry)}
-    untouched = len(existing - owned.keys() - {(each.txt_name, RecordType.TXT) for each in entries})
-    return MigrationPlan(domain, result.manifests, tuple(warnings), (*notes, *result.warnings), len(owned), untouched)
+
+
+def _add_grants(zone: Manifest, grants: list[Manifest]) -> list[str]:
+    """Add grants to a Zone, and return a warning for each limit that they exceed."""
+    if not grants:
+        return []
+    zone["spec"]["allowedRecordSets"] = grants
+    errors = validate_grants(Field("spec.allowedRecordSets", grants))
+    return [f"{error}; combine the grants before you apply the Zone" for error in errors]
 
 
 def _txt_values(zone: SourceZone) -> Iterator[tuple[str, str]]:

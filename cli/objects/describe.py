@@ -221,19 +221,20 @@ async def _describe_objects(client: Client, request: GetRequest) -> int:
     if not objects and not failed:
         where = f" in namespace {request.namespace}" if request.namespace else ""
         typer.echo(f"no {', '.join(each.kind.ref.plural for each in results)} found{where}", err=True)
-    events = await map_concurrently(partial(_list_events, client), [obj for _, obj in objects], MAX_CONCURRENT_READS)
-    now = datetime.now(UTC)
-    zones = next((kind for kind, _ in objects if _is_zone(kind)), None)
-    claims = await _list_record_sets(client, zones) if zones is not None else {}
-    descriptions = [
-        format_description(
-            kind, obj, object_events, now, claims.get(ObjectKey.parse(obj), ()) if _is_zone(kind) else ()
-        )
-        for (kind, obj), object_events in zip(objects, events, strict=True)
-    ]
-    if descriptions:
-        typer.echo("\n\n\n".join("\n".join(lines) for lines in descriptions))
+    if objects:
+        typer.echo("\n\n\n".join(await _format_objects(client, objects)))
     return int(failed)
+
+
+async def _format_objects(client: Client, objects: Sequence[tuple[ApiResource, dict[str, Any]]]) -> list[str]:
+    events = await map_concurrently(partial(_list_events, client), [obj for _, obj in objects], MAX_CONCURRENT_READS)
+    zones = next((kind for kind, _ in objects if _is_zone(kind)), None)
+    claims_by_zone = await _list_record_sets(client, zones) if zones is not None else {}
+    now, descriptions = datetime.now(UTC), []
+    for (kind, obj), object_events in zip(objects, events, strict=True):
+        claims = claims_by_zone.get(ObjectKey.parse(obj), ()) if _is_zone(kind) else ()
+        descriptions.append("\n".join(format_description(kind, obj, object_events, now, claims)))
+    return descriptions
 
 
 async def _list_events(client: Client, obj: dict[str, Any]) -> list[Event]:

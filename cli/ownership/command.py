@@ -32,6 +32,7 @@ from cli.ownership.report import (
 from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.backends.zone_file import open_zone_file
+from ownership.entry import Entry
 from ownership.errors import FormatError, OwnershipError
 from ownership.legacy import (
     LegacyMarker,
@@ -209,20 +210,25 @@ def show(
 
     with _exit_on_error():
         state, markers = with_backend(backend_options, read)
-    wanted = {marker_name(Fqdn(name)) for name in selected}
-    if unversioned := [each for each in name_markers(state) if not selected or each.record.name in wanted]:
+    unversioned = list(name_markers(state))
+    if selected:
+        wanted = {marker_name(Fqdn(name)) for name in selected}
+        unversioned = [each for each in unversioned if each.record.name in wanted]
+    if unversioned:
         markers = (*(markers or ()), *unversioned)
-    entries = [
-        entry
-        for entry in state.claims
-        if entry.fqdn in selected or (not selected and (claims or output is not OutputFormat.TABLE))
-    ]
+    entries = _select_entries(state, selected, all_by_default=claims or output is not OutputFormat.TABLE)
     if output is not OutputFormat.TABLE:
-        print_data(state_to_json(state, sorted(entries), markers), output)
+        print_data(state_to_json(state, entries, markers), output)
     else:
-        print_lines([*format_state(state), *format_entries(sorted(entries)), *format_markers(markers or ())])
+        print_lines([*format_state(state), *format_entries(entries), *format_markers(markers or ())])
     if not state.may_delete:
         raise typer.Exit(EXIT_AMBIGUOUS)
+
+
+def _select_entries(state: ZoneState, names: set[str], *, all_by_default: bool) -> list[Entry]:
+    if names:
+        return sorted(entry for entry in state.claims if entry.fqdn in names)
+    return sorted(state.claims) if all_by_default else []
 
 
 def verify(

@@ -11,6 +11,7 @@ import typer
 from cli.api.connection import CommandError, ConnectionFlags, run_with_client
 from cli.flags import print_data, with_option_groups
 from cli.objects.apply import ApplyOptions, FilenamesOption
+from cli.output import escape_line
 from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
 from cli.plan.report import PlanReport, Rejection
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
@@ -75,7 +76,7 @@ async def _plan(
         print_data(report.to_json(), output)
     else:
         for line in report.format_lines():
-            typer.echo(line)
+            typer.echo(escape_line(line))
     return report.exit_code
 
 
@@ -132,21 +133,26 @@ async def _build_report(
     rejected = {each.location for each in unserved}
     outcomes = await dry_run.run([each for each in documents if each.location not in rejected])
     admitted = [each for each in outcomes if isinstance(each, AdmittedManifest)]
+
+    def keys_of(ref: ResourceRef) -> list[ObjectKey]:
+        return [each.key for each in admitted if each.ref is ref]
+
     plan = make_plan(
         before,
         dry_run.after,
-        named=[each.key for each in admitted if each.ref is RECORD_SETS],
-        named_zones=[each.key for each in admitted if each.ref is ZONES],
-        named_withdrawals=[each.key for each in admitted if each.ref is RECORD_WITHDRAWALS],
+        named=keys_of(RECORD_SETS),
+        named_zones=keys_of(ZONES),
+        named_withdrawals=keys_of(RECORD_WITHDRAWALS),
     )
-    contents = {document.location: document for document in documents}
-    rejections = [Rejection(each) for each in load_errors]
-    rejections += [
-        Rejection(each, _zone_key(contents[each.location], namespace))
-        for each in (*unserved, *outcomes)
-        if isinstance(each, DocumentError)
-    ]
-    return PlanReport(plan, admitted, [each for each in outcomes if isinstance(each, IgnoredManifest)], rejections)
+    ignored = [each for each in outcomes if isinstance(each, IgnoredManifest)]
+    errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
+    rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
+    return PlanReport(plan, admitted, ignored, rejections)
+
+
+def _assign_to_zones(errors: list[DocumentError], documents: list[Document], namespace: str) -> list[Rejection]:
+    by_location = {document.location: document for document in documents}
+    return [Rejection(each, _zone_key(by_location[each.location], namespace)) for each in errors]
 
 
 def _zone_key(document: Document, namespace: str) -> ObjectKey | None:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,9 +25,10 @@ from controllers.api.zone_history import DELETED_BY_ANNOTATION
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
+from kube.ratelimit import map_concurrently
 from kube.timestamp import format_now
 from kube.watch import WatchScope, list_and_watch
-from zonemodel.name import OwnerName
+from zonemodel.name import APEX, OwnerName
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from zonemodel.records.rdata import canonical_rdata
 
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 
 DEFAULT_TTL_S: Final = 300
 REPLACEMENT_TIMEOUT_S: Final = 60
+MAX_CONCURRENT_WRITES: Final = 16
 _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
 
 
@@ -89,29 +92,44 @@ class ZoneEditor:
     def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
         old = self.find(name, kind)
+        body = self._build_body(kind, values, old)
+        replaced = [] if old else self.excluded_by(name, kind)
+        for other in replaced:
+            if not _are_interchangeable(kind, other.type):
+                raise InputError("type", f"a CNAME cannot share its name with other records; delete {other} first")
+
+        options = options_without_alias(old)
+        if ttl:
+            options.pop("ttl", None)  # Cloudflare's automatic TTL, which excludes a number.
+        elif old and not old.alias:
+            ttl = old.ttl  # None keeps an automatic TTL.
+        else:
+            ttl = _inherited_ttl([old, *replaced])
+        change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
+        return [change, *map(self.remove, replaced)]
+
+    def excluded_by(self, name: OwnerName, kind: RecordType) -> list[Record]:
+        """Return the records of other types that cannot exist together with a record of this name and type."""
+        others = [each for each in self._by_name.get(name, ()) if each.type is not kind]
+        excluded = [each for each in others if RecordType.CNAME in (kind, each.type)]
+        if name == APEX:  # Providers either reject a CNAME here, or flatten it so that only addresses conflict.
+            return [each for each in excluded if _are_interchangeable(kind, each.type)]
+        return excluded
+
+    def _build_body(self, kind: RecordType, values: Sequence[str], old: Record | None) -> Mapping[str, Any]:
+        """Return the spec fields that hold `values`."""
         rdatas = self._parse(kind, values, old)
         if not rdatas or "" in values:
             raise InputError("values", f"the {kind} record needs a value")
         if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
             raise InputError("values", f"a name can have only one {kind}; replace it with `record set`")
-        others = [] if old else [each for each in self._by_name.get(name, ()) if "CNAME" in (kind, each.type)]
-        if name == "@":  # Providers either reject a CNAME here, or flatten it so that only addresses conflict.
-            others = [each for each in others if {kind, each.type} <= _INTERCHANGEABLE]
-        if blocker := next((each for each in others if not {kind, each.type} <= _INTERCHANGEABLE), None):
-            raise InputError("type", f"a CNAME cannot share its name with other records; delete {blocker} first")
-        spec = old.manifest["spec"] if old else {}
-        options = {key: value for key, value in spec.get("options", {}).items() if key != "alias"}
-        if ttl:
-            options.pop("ttl", None)  # Cloudflare's automatic TTL.
-        elif not old or old.alias:
-            ttl = next((each.ttl for each in (old, *others) if each and each.ttl), DEFAULT_TTL_S)
+        if old and set(old.rdatas) == set(rdatas.values()):
+            # Keep the order and the form that the author chose.
+            return {field: old.manifest["spec"].get(field) for field in BODY_FIELDS}
         try:
-            same = old and set(old.rdatas) == set(rdatas.values())
-            body = {key: spec.get(key) for key in BODY_FIELDS} if same else decode_rrset(kind, rdatas.values())
+            return decode_rrset(kind, rdatas.values())
         except ValueError as error:
             raise InputError("values", f"invalid {kind} value: {error}") from error
-        change = self.put(name, kind, {"ttl": ttl or spec.get("ttl"), **body, "options": options or None})
-        return [change, *(self._change(each, None) for each in others)]
 
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
         """Delete some values, or the whole record set."""
@@ -123,7 +141,7 @@ class ZoneEditor:
         if not removed.keys() <= present.keys():
             raise InputError("values", f"{old} has no such value; its values are {', '.join(old.values)}")
         kept = [text for wire, text in present.items() if values and wire not in removed]
-        return self.set(name, kind, kept) if kept else [self._change(old, None)]
+        return self.set(name, kind, kept) if kept else [self.remove(old)]
 
     def put(self, name: OwnerName, kind: RecordType, fields: Mapping[str, Any]) -> Change:
         """Replace the TTL and body with the spec `fields`, ignoring other types. A value of None removes a field."""
@@ -140,6 +158,9 @@ class ZoneEditor:
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
         return Change(None, Record(manifest, self._domain))
 
+    def remove(self, record: Record) -> Change:
+        return self._change(record, None)
+
     def _change(self, old: Record, new: Record | None) -> Change:
         if old.owner:
             old.owner.require_editable(str(old), self._force)
@@ -149,6 +170,24 @@ class ZoneEditor:
         stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}  # Parsing would change their case.
         wires = [stored.get(each) or parse_value(kind, each, self._domain) for each in values]
         return {canonical_rdata(kind.code, wire): wire for wire in wires}
+
+
+def _are_interchangeable(one: RecordType, other: RecordType) -> bool:
+    return {one, other} <= _INTERCHANGEABLE
+
+
+def _inherited_ttl(predecessors: Sequence[Record | None]) -> int:
+    """Return the TTL of the first record that has one, or the default."""
+    for record in predecessors:
+        if record and record.ttl:
+            return record.ttl
+    return DEFAULT_TTL_S
+
+
+def options_without_alias(record: Record | None) -> dict[str, Any]:
+    """Return the provider options that still apply when a record gets new values."""
+    options = record.manifest["spec"].get("options", {}) if record else {}
+    return {name: value for name, value in options.items() if name != "alias"}
 
 
 def is_rejected(obj: Mapping[str, Any]) -> bool:
@@ -220,23 +259,38 @@ async def apply_changes(client: Client, changes: Sequence[Change], manager: str 
 
     Deletions come last, so that providers swap a record and its replacement atomically.
     """
-    for each in changes if len(changes) > 1 else ():
-        await _write(client, each, manager, dry_run=True)
-    written = [await _write(client, each, manager) for each in changes if each.new]
-    vacated = {each.record.fqdn for each in changes if not each.new}
-    successors = [each.record for each in written if not each.old and each.record.fqdn in vacated]
+    if len(changes) > 1:  # Do not stop halfway because of an invalid or forbidden change.
+        await check_changes(client, changes, manager)
+    writes = [each for each in changes if each.new]
+    written = await map_concurrently(partial(_write, client, manager=manager), writes, MAX_CONCURRENT_WRITES)
+    deletions = [each for each in changes if not each.new]
+    await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
+    return written + deletions
+
+
+async def check_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> None:
+    """Validate and authorize changes on the API server without making them. Raises KubeError."""
+    await map_concurrently(partial(_write, client, manager=manager, dry_run=True), changes, MAX_CONCURRENT_WRITES)
+
+
+async def _delete_predecessors(
+    client: Client, deletions: Sequence[Change], created: Sequence[Record], manager: str | None
+) -> None:
+    """Delete RecordSets once those that were `created` at the same names can replace them."""
+    vacated = {each.record.fqdn for each in deletions}
+    waiting = [each for each in created if each.fqdn in vacated]
     try:
-        manifests = [each.manifest for each in successors]
+        manifests = [each.manifest for each in waiting]
         if unmet := await wait_for(client, RECORD_SETS, manifests, _can_take_over, REPLACEMENT_TIMEOUT_S):
             raise CommandError(f"the existing records are kept because of {unmet[0]}")
-        for each in (each for each in changes if not each.new):
-            written.append(await _write(client, each, manager))
-            successors = [other for other in successors if other.fqdn != each.record.fqdn]
+        for deletion in deletions:
+            await _write(client, deletion, manager)
+            waiting = [each for each in waiting if each.fqdn != deletion.record.fqdn]
     except (CommandError, KubeError):
-        for record in successors:
+        # A RecordSet that is left waiting would take over its name at some later time.
+        for record in waiting:
             await _write(client, Change(record, None))
         raise
-    return written
 
 
 async def discard_rejected(client: Client, changes: Sequence[Change]) -> list[Record]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
@@ -15,13 +15,13 @@ from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlag
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
 from cli.record.access import Reader, is_partial
 from cli.record.changes import Change, ZoneEditor, apply_changes, discard_rejected, plan_changes, wait_for_changes
-from cli.record.store import get_zone, infer_zone, list_records, record_namespace, relative_name
+from cli.record.store import Record, get_zone, infer_zone, list_records, record_namespace, relative_name
 from cli.record.values import InputError, parse_ttl, parse_type
 from cli.table import TableWriter
 from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
-from zonemodel.name import is_at_or_below
+from zonemodel.name import APEX, OwnerName, is_at_or_below
 
 FIELD_MANAGER: Final = "dns-api-record"
 MAX_ATTEMPTS: Final = 10
@@ -72,6 +72,11 @@ class WriteFlags(CommonFlags):
     @property
     def timeout_s(self) -> float:
         return parse_duration(self.timeout, "--timeout")
+
+    @property
+    def prints_manifests_only(self) -> bool:
+        """Whether the user asks for manifests to commit, as one does for objects that a GitOps tool manages."""
+        return self.dry_run and self.output is not OutputFormat.TABLE
 
     def require_namespace(self, obj: Manifest, subject: str) -> None:
         if not self.includes(obj):
@@ -188,7 +193,7 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
             get_zone(client, record.zone, own, partial=True) if record.zone else infer_zone(client, record.name, own)
         )
         namespace = record_namespace(flags.namespace, own, zone)
-        force = record.force or (flags.dry_run and flags.output is not OutputFormat.TABLE)  # A manifest for GitOps.
+        force = record.force or flags.prints_manifests_only
         editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=force)
         name, values = relative_name(record.name, zone), group_values(kind, args)
         if verb == "delete":
@@ -212,19 +217,37 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
         changes = await write(client, MAX_ATTEMPTS)
         if flags.dry_run:
             await _check_plan(Reader(client, own), changes)
-        elif flags.wait and (problems := await with_progress(wait_for_changes(client, changes, flags.timeout_s))):
-            raise wait_error(problems, discarded=len(changes) == 1 and bool(await discard_rejected(client, changes)))
-        lines = [line for each in reversed(changes) for line in each.format_lines()]
-        state = "is saved" if not flags.wait else "is served" if changes[0].new else "is deleted"
-        state = "is unchanged" if not lines else "would change (dry run)" if flags.dry_run else state
-        flags.report("\n".join([*lines, f"{changes[0].record} {state}"]))
-        flags.print_manifests([each.new.manifest for each in changes if each.new])
-        for each in changes if flags.dry_run and flags.output is not OutputFormat.TABLE else ():
-            if not each.new:
-                flags.report(f"remove the manifest of RecordSet {each.record.key}")
+        elif flags.wait:
+            await _wait_until_served(client, changes, flags.timeout_s)
+        _report_changes(changes, flags)
         return 0
 
     run_with_client(connection, run)
+
+
+async def _wait_until_served(client: Client, changes: Sequence[Change], timeout_s: float) -> None:
+    if problems := await with_progress(wait_for_changes(client, changes, timeout_s)):
+        discarded = await discard_rejected(client, changes) if len(changes) == 1 else []
+        raise wait_error(problems, discarded=bool(discarded))
+
+
+def _report_changes(changes: Sequence[Change], flags: WriteFlags) -> None:
+    """Print the records that change. The first of `changes` is the one that the user named."""
+    lines = [line for each in reversed(changes) for line in each.format_lines()]
+    if not lines:
+        state = "is unchanged"
+    elif flags.dry_run:
+        state = "would change (dry run)"
+    elif not flags.wait:
+        state = "is saved"
+    else:
+        state = "is served" if changes[0].new else "is deleted"
+    flags.report("\n".join([*lines, f"{changes[0].record} {state}"]))
+    flags.print_manifests([each.new.manifest for each in changes if each.new])
+    if flags.prints_manifests_only:
+        for each in changes:
+            if not each.new:
+                flags.report(f"remove the manifest of RecordSet {each.record.key}")
 
 
 async def _check_plan(reader: Reader, changes: Sequence[Change]) -> None:
@@ -252,32 +275,43 @@ def list_command(
     own = connection.namespace
 
     async def show(client: Client) -> int:
-        text, subtree, wanted = zone or name, name if zone else None, kind and parse_type(kind)
-        try:
-            zones = (
-                [await get_zone(client, text, own, partial=True)] if text else await Reader(client, own).list_zones()
-            )
-        except InputError:
-            if zone or not name:
-                raise
-            zones, subtree = [await infer_zone(client, name, own)], name
-        top = relative_name(subtree, zones[0]) if subtree else "@"
-        records = [
-            each
-            for each in await list_records(client, zones, own)
-            if (top == "@" or is_at_or_below(each.name, top))
-            and wanted in (None, each.type)
-            and (all_namespaces or flags.includes(each.manifest))
-        ]
-        rows = [("NAME", "TYPE", "TTL", "STATUS", "MANAGED BY", "VALUE")]
-        rows += (
-            (each.fqdn, each.type, str(each.ttl or "-"), each.status, each.owner.name if each.owner else "-", value)
-            for each in records
-            for value in each.values or [f"alias {each.alias}"]
-        )
+        wanted_type = parse_type(kind) if kind else None
+        zones, top = await _select_scope(client, own, zone, name)
+
+        def is_selected(record: Record) -> bool:
+            in_subtree = top == APEX or is_at_or_below(record.name, top)
+            in_namespace = all_namespaces or flags.includes(record.manifest)
+            return in_subtree and in_namespace and wanted_type in (None, record.type)
+
+        records = list(filter(is_selected, await list_records(client, zones, own)))
         for each in filter(is_partial, zones):
             typer.echo(f"warning: you cannot see other teams' records in {each['spec']['domainName']}", err=True)
-        flags.print_list([each.manifest for each in records], rows, "no records found; see `dns-api record add --help`")
+        if_empty = "no records found; see `dns-api record add --help`"
+        flags.print_list([each.manifest for each in records], list(_record_rows(records)), if_empty)
         return 0
 
     run_with_client(connection, show)
+
+
+async def _select_scope(
+    client: Client, namespace: str, zone: str | None, name: str | None
+) -> tuple[list[Manifest], OwnerName]:
+    """Return the Zones to list, and the relative name at the top of the subtree to list."""
+    if zone:
+        found = await get_zone(client, zone, namespace, partial=True)
+        return [found], relative_name(name or APEX, found)
+    if not name:
+        return await Reader(client, namespace).list_zones(), APEX
+    try:
+        return [await get_zone(client, name, namespace, partial=True)], APEX
+    except InputError:  # It is a name inside a zone.
+        found = await infer_zone(client, name, namespace)
+        return [found], relative_name(name, found)
+
+
+def _record_rows(records: Sequence[Record]) -> Iterator[tuple[str, ...]]:
+    yield "NAME", "TYPE", "TTL", "STATUS", "MANAGED BY", "VALUE"
+    for record in records:
+        manager = record.owner.name if record.owner else "-"
+        for value in record.values or [f"alias {record.alias}"]:
+            yield record.fqdn, record.type, str(record.ttl or "-"), record.status, manager, value

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from cli.api.conditions import find_condition, is_current
 from cli.api.connection import CommandError
+from cli.output import escape_line
 from cli.record.access import Reader, is_partial
 from cli.record.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from cli.zone.manifests import Manifest, zone_ref_key
@@ -72,10 +73,21 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
         if each.get("controller"):
             return Owner(f"{each['kind']} {metadata['namespace']}/{each['name']}", "change that object instead", True)
     if DYNAMIC_LABEL in labels:
-        return Owner(f"UpdateKey {annotations.get(KEY_ANNOTATION, '')}".strip(), "send a dynamic update instead")
-    marks = {*labels, *annotations, *(each.get("manager") for each in metadata.get("managedFields") or ())}
-    tool = next((name for mark, name in _TOOLS.items() if mark in marks), labels.get(MANAGED_BY_LABEL))
+        name = escape_line(annotations.get(KEY_ANNOTATION, ""))
+        return Owner(f"UpdateKey {name}".strip(), "send a dynamic update instead")
+    tool = _find_tool(metadata)
     return Owner(tool, "change its manifest instead") if tool else None
+
+
+def _find_tool(metadata: Mapping[str, Any]) -> str | None:
+    """Return the name of a tool that reapplies the object's manifest."""
+    labels = metadata.get("labels") or {}
+    managers = [each.get("manager") for each in metadata.get("managedFields") or ()]
+    marks = {*labels, *(metadata.get("annotations") or {}), *managers}
+    for mark, tool in _TOOLS.items():
+        if mark in marks:
+            return tool
+    return labels.get(MANAGED_BY_LABEL)
 
 
 def summarize_status(obj: Mapping[str, Any]) -> str:

@@ -60,6 +60,18 @@ class History:
         start = self.revisions[0].number - 1 if self.revisions else self.latest
         return max([start, *(each.number for each in self.revisions if each.incomplete)])
 
+    def contents_at(self, revision: int) -> dict[ObjectKey, Content | None]:
+        """Return what each RecordSet that changed after `revision` contained then. None means that it was absent."""
+        contents: dict[ObjectKey, Content | None] = {}
+        for later in reversed(self.revisions):
+            if later.number > revision:
+                contents |= {change.key: change.old for change in later.changes}
+        return contents
+
+    def sources(self) -> dict[ObjectKey, str]:
+        """Return the source or update key of each RecordSet that had one, including those that were deleted."""
+        return {change.key: change.source for each in self.revisions for change in each.changes if change.source}
+
 
 @dataclass(frozen=True, slots=True)
 class Step:
@@ -122,43 +134,63 @@ async def read_history(client: Client, zone: ObjectKey) -> History:
 
 async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> RollbackPlan:
     """Plan a return to the records after revision `to`. None undoes the blocked changes, or else the last revision."""
-    history, manifest = await read_history(client, zone), await client.get(ZONES, **zone._asdict())
+    history = await read_history(client, zone)
     if not history.is_current:
         raise CommandError(f"the history of Zone {zone} lacks the latest changes; retry, or run `dns-api doctor`")
-    if to is None:
-        to = history.latest if guard_message(manifest) else max(history.latest - 1, 0)
-    if not history.earliest <= to <= history.latest:
-        problem = "does not exist" if to > history.latest else "is out of reach because later changes are not stored"
-        raise CommandError(
-            f"revision {to} of Zone {zone} {problem}; choose one from {history.earliest} to {history.latest}"
-        )
-    undone = [change for each in reversed(history.revisions) if each.number > to for change in each.changes]
-    targets = {change.key: change.old for change in undone}
-    sources = {change.key: change.source for each in history.revisions for change in each.changes if change.source}
-    objects, readable = dict[ObjectKey, Manifest](), set()
-    for namespace in sorted({key.namespace for key in (*targets, *history.items)}):
-        with suppress(Forbidden):
-            listed = await client.list(RECORD_SETS, namespace=namespace)
-            objects |= {ObjectKey.parse(each): each for each in listed.items}
-            readable.add(namespace)
-    for key, item in history.items.items():  # Blocked and rejected edits are not in the history.
-        if key in objects and objects[key]["metadata"]["generation"] != item.observed_generation:
+    manifest = await client.get(ZONES, **zone._asdict())
+    revision = _select_revision(history, manifest, to)
+    targets = history.contents_at(revision)
+    objects, readable = await _list_record_sets(client, {key.namespace for key in (*targets, *history.items)})
+
+    # Blocked and rejected edits are not in the history. They return to the content that is published.
+    for key, item in history.items.items():
+        has_unpublished_edit = key in objects and objects[key]["metadata"]["generation"] != item.observed_generation
+        if has_unpublished_edit:
             targets.setdefault(key, content_of(item))
+
+    planner = _Planner(manifest, objects, history.items, RollbackPlan(revision))
+    sources = history.sources()
     # Undoing only the changes that are left would restore a state that the user did not ask for.
-    trimmed = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > to}
-    warnings = [
-        f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
-        for namespace, number in trimmed.items()
-    ]
-    planner = _Planner(manifest, objects, history.items, RollbackPlan(to, warnings=warnings))
+    trimmed = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > revision}
     for key, target in sorted(targets.items()):
         if key.namespace in trimmed:
             continue
         if key.namespace in readable:
             planner.restore(key, target, sources.get(key))
-        elif (current := content_of(history.items.get(key))) != target:
-            planner.add(key, current, target, f"you cannot read RecordSets in namespace {key.namespace}")
-    return planner.finish()
+        else:
+            reason = f"you cannot read RecordSets in namespace {key.namespace}"
+            planner.add(key, content_of(history.items.get(key)), target, reason)
+    warnings = [
+        f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
+        for namespace, number in trimmed.items()
+    ]
+    return replace(planner.finish(), warnings=warnings)
+
+
+def _select_revision(history: History, zone: Manifest, requested: int | None) -> int:
+    """Return the revision to restore. Raises CommandError if the history cannot reach it."""
+    if requested is not None:
+        revision = requested
+    elif guard_message(zone):
+        revision = history.latest  # The blocked changes have no revision yet.
+    else:
+        revision = max(history.latest - 1, 0)
+    if history.earliest <= revision <= history.latest:
+        return revision
+    problem = "does not exist" if revision > history.latest else "is out of reach because later changes are not stored"
+    choices = f"choose one from {history.earliest} to {history.latest}"
+    raise CommandError(f"revision {revision} of Zone {ObjectKey.parse(zone)} {problem}; {choices}")
+
+
+async def _list_record_sets(client: Client, namespaces: set[str]) -> tuple[dict[ObjectKey, Manifest], set[str]]:
+    """Return the RecordSets in `namespaces`, and the namespaces that the user could read."""
+    objects, readable = dict[ObjectKey, Manifest](), set[str]()
+    for namespace in sorted(namespaces):
+        with suppress(Forbidden):
+            listed = await client.list(RECORD_SETS, namespace=namespace)
+            objects |= {ObjectKey.parse(each): each for each in listed.items}
+            readable.add(namespace)
+    return objects, readable
 
 
 class _Planner:

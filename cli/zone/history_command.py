@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from typing import Annotated
 
@@ -13,6 +13,7 @@ import typer
 from cli.api.conditions import WaitState
 from cli.api.connection import CommandError, run_with_client
 from cli.flags import OutputFormat, parse_duration, print_data
+from cli.output import escape_line
 from cli.record.changes import wait_for, wait_for_changes
 from cli.record.command import CommonFlags, WriteFlags, wait_error, with_progress
 from cli.record.store import get_zone, relative_name
@@ -28,7 +29,7 @@ from cli.zone.history import (
 )
 from cli.zone.manifests import Manifest
 from controllers.api.group import ZONES
-from controllers.api.zone_history import RecordChange
+from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
 from kube.objects import ObjectKey
@@ -49,27 +50,17 @@ def history_command(
 
     async def show(client: Client) -> int:
         manifest = await get_zone(client, zone, connection.namespace)
-        history, owner = await read_history(client, ObjectKey.parse(manifest)), name and relative_name(name, manifest)
-        matches = [
-            each.model_copy(update={"changes": changes})
-            for each in history.revisions
-            if (changes := tuple(change for change in each.changes if owner in (None, change.name))) or each.incomplete
-        ]
-        rows = [("REVISION", "TIME", "BY", "CHANGE")]
-        for each in matches[-limit:]:
-            lines = [
-                (_escape(change.author or "unknown"), line)
-                for change in each.changes
-                for line in _diff(change, manifest)
-            ]
-            lines += [("unknown", "? some changes were not recorded")] if each.incomplete else []
-            rows += [(str(each.number), f"{each.time[:19]}Z", *line) for line in lines]
+        history = await read_history(client, ObjectKey.parse(manifest))
+        matches = _select_revisions(history.revisions, relative_name(name, manifest) if name else None)
+        shown = matches[-limit:] if limit else matches
         if flags.output is not OutputFormat.TABLE:
-            revisions = [each.dump() for each in matches[-limit:]]
+            revisions = [each.dump() for each in shown]
             print_data({"earliest": history.earliest, "latest": history.latest, "revisions": revisions}, flags.output)
+        elif shown:
+            typer.echo("\n".join(TableWriter().format_rows(_history_rows(shown, manifest))))
         else:
-            typer.echo("\n".join(TableWriter().format_rows(rows)) if matches else "No changes found.", err=not matches)
-        if 0 < limit < len(matches):
+            typer.echo("No changes found.", err=True)
+        if len(shown) < len(matches):
             typer.echo(f"showing {limit} of {len(matches)} revisions; see all with --limit 0", err=True)
         for namespace, number in sorted(history.dropped.items()):
             typer.echo(f"note: namespace {namespace}'s changes up to revision {number} are no longer stored", err=True)
@@ -78,6 +69,27 @@ def history_command(
         return 0
 
     run_with_client(connection, show)
+
+
+def _select_revisions(revisions: Sequence[Revision], name: OwnerName | None) -> list[Revision]:
+    """Return the revisions with only their changes to `name`. An incomplete one is kept, since it may have had some."""
+    selected = []
+    for revision in revisions:
+        changes = tuple(change for change in revision.changes if name in (None, change.name))
+        if changes or revision.incomplete:
+            selected.append(revision.model_copy(update={"changes": changes}))
+    return selected
+
+
+def _history_rows(revisions: Sequence[Revision], zone: Manifest) -> Iterator[tuple[str, ...]]:
+    yield "REVISION", "TIME", "BY", "CHANGE"
+    for revision in revisions:
+        number, time = str(revision.number), f"{revision.time[:19]}Z"
+        for change in revision.changes:
+            for line in _diff(change, zone):
+                yield number, time, change.author or "unknown", line
+        if revision.incomplete:
+            yield number, time, "unknown", "? some changes were not recorded"
 
 
 def rollback_command(
@@ -190,19 +202,15 @@ def _diff(change: RecordChange, zone: Manifest) -> list[str]:
     return lines + [f"+ {name} {each}" for each in new if each not in old] or [f"= {name} {change.type} (same records)"]
 
 
-def _escape(text: str) -> str:
-    return text if text.isprintable() else ascii(text)
-
-
 def _format_plan(plan: RollbackPlan, zone: Manifest) -> Iterator[str]:
     yield f"Rollback of {zone['spec']['domainName']} to revision {plan.revision}:"
     for step in plan.steps:
         yield from (f"  {line}" for line in _diff(step.change, zone))
         if step.note:
-            yield f"    warning: {_escape(step.note)}"
+            yield f"    warning: {escape_line(step.note)}"
     for step in plan.skipped:
         name = owner_fqdn(OwnerName(step.change.name), zone["spec"]["domainName"])
-        yield f"  skipped {name} {step.change.type}: {_escape(step.note)}"
+        yield f"  skipped {name} {step.change.type}: {escape_line(step.note)}"
     yield from (f"  warning: {warning}" for warning in plan.warnings)
     counts = Counter(step.change.action for step in plan.steps)
     totals = ", ".join(f"{counts[action]:,} to {action}" for action in ("create", "change", "delete"))
