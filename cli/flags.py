@@ -41,8 +41,9 @@ class RootGroup(TyperGroup):
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         # Without `color`, Typer would silently drop ANSI sequences from a pipe before they can be escaped.
+        kwargs["color"] = True
         with escaped_output():
-            return super().main(*args, **kwargs | {"color": True})
+            return super().main(*args, **kwargs)
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:  # Typer's types are private.
         command = super().get_command(ctx, cmd_name)

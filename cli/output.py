@@ -66,7 +66,7 @@ def escaped_output() -> Iterator[None]:
         yield
         return
     with (
-        redirect_stdout(_EscapingStream(typer.get_text_stream("stdout"))),  # type: ignore[type-var]
-        redirect_stderr(_EscapingStream(typer.get_text_stream("stderr"))),  # type: ignore[type-var]
+        redirect_stdout(_EscapingStream(typer.get_text_stream("stdout"))),
+        redirect_stderr(_EscapingStream(typer.get_text_stream("stderr"))),
     ):
         yield

@@ -28,11 +28,13 @@ from cli.record.changes import (
     wait_for,
     wait_for_changes,
 )
+from cli.record.glue import read_glue
 from cli.record.store import Record, record_namespace, relative_name
 from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
 from cli.withdrawal import create_waiver, parse_reservation
 from cli.zone import lifecycle
 from cli.zone.builder import ImportTarget, ZoneImportError
+from cli.zone.convergence import plan_records
 from cli.zone.eviction import (
     describe_eviction,
     evictions_of,
@@ -42,7 +44,7 @@ from cli.zone.eviction import (
     wait_until_evicted,
 )
 from cli.zone.history import apply_rollback, format_content, plan_rollback
-from cli.zone.importer import format_report, format_summary, import_zone
+from cli.zone.importer import format_problems, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
@@ -53,7 +55,7 @@ from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from zonemodel.name import APEX, OwnerName
+from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, RecordType
 from zonemodel.records.address import format_address
 from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text
@@ -110,16 +112,15 @@ async def create_zone(request: Request) -> Page | Redirect:
                 each["spec"]["domainName"] == domain for each in await Reader(client, namespace).list_visible(ZONES)
             ):
                 raise InputError("zone", f"a Zone for {domain} already exists")
-            manifests = await lifecycle.build_zone(
-                client,
-                domain,
+            wanted = lifecycle.ZoneRequest(
+                Fqdn(domain),
                 namespace,
                 zone_class=request.field("class") or None,
-                provider=request.field("provider"),
+                provider=lifecycle.parse_provider(request.field("provider")),
                 name_servers=request.field("servers").split(),
                 dnssec="dnssec" in request.form,
             )
-            zone = await lifecycle.create_zone(client, manifests)
+            zone = await lifecycle.create_zone(client, await lifecycle.build_zone(client, wanted))
             await wait_for(client, ZONES, [zone], is_served, WAIT_S)
             return Redirect(zone_path(zone), f"Created {domain}.")
     try:
@@ -144,10 +145,11 @@ async def edit_record(request: Request) -> Page | Redirect:
     zone = await request.cluster.zone(request.path)
     records = await request.cluster.records(zone)
     old = await _read_selected(request, records)
+    glue = await read_glue(request.cluster.client, zone)
     if old:
-        editor = ZoneEditor(zone, [old], old.key.namespace, force=True)
+        editor = ZoneEditor(zone, [old], old.key.namespace, glue=glue, force=True)
     else:
-        editor = ZoneEditor(zone, records, _record_namespace(request, zone), force=True)
+        editor = ZoneEditor(zone, records, _record_namespace(request, zone), glue=glue, force=True)
 
     if "delete" in request.form:
         if not old:
@@ -216,7 +218,9 @@ async def _review(
     report = await plan_changes(request.cluster, changes)
     warnings, rejected = _predicted_problems(report, changes)
     notes = [*notes, *_owner_warnings(changes), *warnings]
-    rows = [(each.record.name, each.record.type, _lines(each.old), _lines(each.new)) for each in changes]
+    rows = [
+        (each.record.name, each.record.type, _lines(each.served_before), _lines(each.served_after)) for each in changes
+    ]
     return _plan_page(request, zone, token, rows=rows, notes=notes, rejected=rejected, report=report)
 
 
@@ -274,7 +278,8 @@ def _plan_page(request: Request, zone: Manifest, token: str, **context: object) 
 async def import_records(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     if request.is_post and "back" not in request.form:
-        editor = ZoneEditor(zone, await request.cluster.records(zone), _record_namespace(request, zone))
+        records, glue = await request.cluster.records(zone), await read_glue(request.cluster.client, zone)
+        editor = ZoneEditor(zone, records, _record_namespace(request, zone), glue=glue)
         with _collect(errors):
             return await _review(request, zone, *_read_import(request.form.get("text", ""), zone, editor))
     return Page("import", 422 if errors else 200, zone=zone, errors=errors)
@@ -289,17 +294,9 @@ def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Ch
         result = import_zone(parse_zone_text(text, domain, "zone file"), target)
     except (ZoneFileError, ZoneImportError) as error:
         raise InputError("text", str(error)) from error
-    changes, notes = [], list(format_report(result))[: -len(list(format_summary(result)))]
-    for new in (Record(each, result.domain) for each in result.record_sets):
-        old = editor.find(new.name, new.type)
-        if old and (old.ttl, set(old.rdatas)) == (new.ttl, set(new.rdatas)):
-            continue
-        if old and old.owner:
-            notes.append(f"skipped: {old} is managed by {old.owner.name}")
-        else:
-            fields = {key: value for key, value in new.manifest["spec"].items() if key not in ("zoneRef", "provider")}
-            changes.append(editor.put(new.name, new.type, fields))
-    return changes, notes
+    plan = plan_records(result, editor, prune=False)
+    notes = format_problems(replace(result, skipped=(*result.skipped, *plan.skipped)))
+    return plan.changes, [each.removesuffix(", or import with --prune") for each in notes]
 
 
 async def rollback(request: Request) -> Page | Redirect:
@@ -312,7 +309,7 @@ async def rollback(request: Request) -> Page | Redirect:
         return Redirect(zone_path(zone), f"Saved the rollback to revision {plan.revision}. {state}")
     rows = [
         (each.name, each.type, format_content(each.type, each.old), format_content(each.type, each.new))
-        for each in (step.change for step in plan.steps)
+        for each in (step.served for step in plan.steps)
     ]
     notes = [
         f"{prefix}{step.change.name} {step.change.type}: {step.note}"

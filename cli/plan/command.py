@@ -14,9 +14,11 @@ from cli.objects.apply import ApplyOptions, FilenamesOption
 from cli.output import escape_line
 from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
 from cli.plan.report import PlanReport, Rejection
+from cli.record.glue import glue_of
+from cli.record.store import Record
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
-from controllers.core.zoneunit.dry_run import make_plan
+from controllers.core.zoneunit.dry_run import ClusterState, DryRunPlan, PlanAction, make_plan
 from kube.client import Client
 from kube.discovery import Discovery
 from kube.documents import Document, DocumentError, read_documents
@@ -24,6 +26,7 @@ from kube.errors import ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
 from kube.timestamp import format_now
+from zonemodel.name import Fqdn
 
 
 class PlanFormat(StrEnum):
@@ -147,7 +150,21 @@ async def _build_report(
     ignored = [each for each in outcomes if isinstance(each, IgnoredManifest)]
     errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
     rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]
-    return PlanReport(plan, admitted, ignored, rejections)
+    return PlanReport(plan, admitted, ignored, rejections, _find_replaced_glue(plan, before))
+
+
+def _find_replaced_glue(plan: DryRunPlan, state: ClusterState) -> dict[ObjectKey, Record]:
+    replaced = {}
+    for diff in plan.zones:
+        zone = state.zones.get(diff.key)
+        if zone is None:
+            continue
+        zone_class = state.zone_classes.get(zone.spec.zone_class_ref.resolve_key(zone.key.namespace))
+        glue = glue_of(zone_class, Fqdn(zone.spec.domain_name))
+        for each in diff.record_sets:
+            if each.action is PlanAction.CREATE and (each.owner, each.type) in glue:
+                replaced[each.key] = glue[each.owner, each.type]
+    return replaced
 
 
 def _assign_to_zones(errors: list[DocumentError], documents: list[Document], namespace: str) -> list[Rejection]:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from cli.plan.dry_run import AdmittedManifest, IgnoredManifest
+from cli.record.store import Record
 from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
@@ -106,6 +107,8 @@ class PlanReport:
     admitted: Sequence[AdmittedManifest]
     ignored: Sequence[IgnoredManifest]
     rejections: Sequence[Rejection]
+    replaced_glue: Mapping[ObjectKey, Record] = field(default_factory=dict)
+    """The name server addresses of a ZoneClass that each new RecordSet replaces."""
 
     @property
     def counts(self) -> Counter[str]:
@@ -140,7 +143,8 @@ class PlanReport:
             yield f"{SYMBOLS[_effect(other)]} {other.ref.kind} {other.key}"
             yield from _change_lines(other.changes, _effect(other), "    ")
         for zone in self.plan.zones:
-            yield from _zone_lines(zone, [each.error for each in self.rejections if each.zone == zone.key])
+            errors = [each.error for each in self.rejections if each.zone == zone.key]
+            yield from _zone_lines(zone, errors, self.replaced_glue)
         known = {zone.key for zone in self.plan.zones}
         for rejection in self.rejections:
             if rejection.zone not in known:
@@ -153,7 +157,7 @@ class PlanReport:
         yield _format_summary(self.counts)
 
     def to_json(self) -> dict[str, Any]:
-        zones = {zone.key: _zone_to_json(zone) for zone in self.plan.zones}
+        zones = {zone.key: _zone_to_json(zone, self.replaced_glue) for zone in self.plan.zones}
         rejected: list[dict[str, Any]] = []
         for rejection in self.rejections:
             error = rejection.error
@@ -185,7 +189,7 @@ def _acceptance_label(result: ConditionResult | None) -> str:
     return "rejected" if result.status is ConditionStatus.FALSE else "pending"
 
 
-def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError]) -> Iterator[str]:
+def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError], glue: Mapping[ObjectKey, Record]) -> Iterator[str]:
     yield f"{_symbol(zone)} Zone {zone.key} ({zone.domain_name or 'not found'})"
     yield from _condition_lines(zone.result, "    ")
     if zone.guard_result is not None:
@@ -197,6 +201,8 @@ def _zone_lines(zone: ZoneDiff, rejected: Sequence[DocumentError]) -> Iterator[s
             by_result[each.result].append(each)
         else:
             yield from _record_lines(each)
+        if replaced := glue.get(each.key):
+            yield from (f"      replaces {line} from ZoneClass {replaced.key}" for line in replaced.format_lines())
     for result, group in by_result.items():
         if len(group) < MIN_GROUP_SIZE:
             for each in group:
@@ -279,7 +285,7 @@ def _object_to_json(admitted: AdmittedManifest) -> dict[str, Any]:
     }
 
 
-def _zone_to_json(zone: ZoneDiff) -> dict[str, Any]:
+def _zone_to_json(zone: ZoneDiff, glue: Mapping[ObjectKey, Record]) -> dict[str, Any]:
     return {
         **key_to_json(zone.key),
         "domainName": zone.domain_name,
@@ -287,7 +293,7 @@ def _zone_to_json(zone: ZoneDiff) -> dict[str, Any]:
         "accepted": _condition_to_json(zone.result),
         "blocked": _block_to_json(zone),
         "changes": _changes_to_json(zone.changes),
-        "recordSets": [_record_to_json(each) for each in zone.record_sets],
+        "recordSets": [_record_to_json(each, glue.get(each.key)) for each in zone.record_sets],
         "withdrawals": [withdrawal_to_json(each) for each in zone.withdrawals],
         "rejected": [],
         "unchanged": zone.unchanged,
@@ -302,7 +308,7 @@ def _block_to_json(zone: ZoneDiff) -> dict[str, str | None] | None:
     )
 
 
-def _record_to_json(record_set: RecordSetDiff) -> dict[str, Any]:
+def _record_to_json(record_set: RecordSetDiff, replaced: Record | None) -> dict[str, Any]:
     return {
         **key_to_json(record_set.key),
         "type": record_set.type,
@@ -310,6 +316,7 @@ def _record_to_json(record_set: RecordSetDiff) -> dict[str, Any]:
         "effect": record_set.action.value,
         "accepted": _condition_to_json(record_set.result),
         "changes": _changes_to_json(record_set.changes),
+        "replaces": replaced.format_lines() if replaced else [],
     }
 
 

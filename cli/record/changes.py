@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cli.api.conditions import ConditionGoal, DeletionGoal, WaitState, find_condition, is_current, pending_reasons
 from cli.api.connection import CommandError
+from cli.objects.apply import FIELD_MANAGER as APPLY_MANAGER
 from cli.record.access import Reader, is_partial
+from cli.record.glue import Glue
 from cli.record.store import Record, summarize_status
 from cli.record.values import InputError, parse_value
 from cli.zone.builder import build_record_set
@@ -43,24 +45,38 @@ _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.C
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """The creation (no `old`), update or deletion (no `new`) of one RecordSet."""
+    """The creation (no `old`), update or deletion (no `new`) of one RecordSet.
+
+    `glue` is what the ZoneClass serves at this name and type while there is no RecordSet.
+    """
 
     old: Record | None
     new: Record | None
+    glue: Record | None = None
 
     @property
     def record(self) -> Record:
         return next(each for each in (self.new, self.old) if each)
 
+    @property
+    def served_before(self) -> Record | None:
+        return self.old or self.glue
+
+    @property
+    def served_after(self) -> Record | None:
+        return self.new or self.glue
+
     def format_lines(self) -> list[str]:
-        """Return the removed and added records as a diff of zone file lines."""
-        old, new = (
-            [f"{each.fqdn} {each.ttl or '-'} {each.type} {value}" for value in each.values or [f"alias {each.alias}"]]
-            if each
-            else []
-            for each in (self.old, self.new)
-        )
-        return [f"- {each}" for each in old if each not in new] + [f"+ {each}" for each in new if each not in old]
+        """Return the records that stop and start being served."""
+        before, after = self.served_before, self.served_after
+        return format_diff(before.format_lines() if before else [], after.format_lines() if after else [])
+
+
+def format_diff(before: Sequence[str], after: Sequence[str]) -> list[str]:
+    """Mark the removed lines with - and the added ones with +. Lines that start with the same name are adjacent."""
+    old, new = set(before), set(after)
+    lines = [f"- {each}" for each in before if each not in new] + [f"+ {each}" for each in after if each not in old]
+    return sorted(lines, key=lambda line: line.split(" ", 2)[1].split(".")[::-1])
 
 
 class ZoneEditor:
@@ -69,21 +85,42 @@ class ZoneEditor:
     New RecordSets go into `namespace`. `force` allows changes to records that a GitOps tool or update key manages.
     """
 
-    def __init__(self, zone: Manifest, records: Sequence[Record], namespace: str, *, force: bool = False) -> None:
+    def __init__(
+        self,
+        zone: Manifest,
+        records: Sequence[Record],
+        namespace: str,
+        *,
+        glue: Glue | None = None,
+        force: bool = False,
+    ) -> None:
         self._zone, self._namespace, self._force = zone, namespace, force
-        self._domain = zone["spec"]["domainName"]
+        self._domain, self._glue = zone["spec"]["domainName"], glue or {}
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
         for each in sorted(records, key=lambda each: is_rejected(each.manifest)):
             if each.status != "Deleting" and (each.key.namespace == namespace or not is_rejected(each.manifest)):
                 self._by_name.setdefault(each.name, []).append(each)
 
+    @property
+    def records(self) -> list[Record]:
+        """The RecordSets, except those that are being deleted and the rejected ones of other namespaces."""
+        return [each for records in self._by_name.values() for each in records]
+
+    def is_own(self, record: Record) -> bool:
+        """Return whether a record is in the editor's namespace, and nothing else manages it."""
+        return record.key.namespace == self._namespace and record.owner is None
+
+    def find_served(self, name: str, kind: RecordType) -> Record | None:
+        """Return the RecordSet, or else the name server addresses from the ZoneClass."""
+        return self.find(name, kind) or self._glue.get((name, kind))
+
     def find(self, name: str, kind: RecordType) -> Record | None:
         return next((each for each in self._by_name.get(name, ()) if each.type is kind), None)
 
     def add(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
         """Add values and keep the existing ones."""
-        old = self.find(name, kind)
+        old = self.find_served(name, kind)
         changes = self.set(name, kind, [*values, *(old.values if old else ())], ttl)
         if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
             raise InputError("type", f"{replaced} exists and excludes this record; replace it with `record set`")
@@ -94,6 +131,10 @@ class ZoneEditor:
         old = self.find(name, kind)
         body = self._build_body(kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)
+        if kind is RecordType.CNAME and not old and self._glue_at(name):
+            raise InputError(
+                "type", f"{self._glue_at(name)[0].fqdn} is a name server of the zone, so it cannot be a CNAME"
+            )
         for other in replaced:
             if not _are_interchangeable(kind, other.type):
                 raise InputError("type", f"a CNAME cannot share its name with other records; delete {other} first")
@@ -104,17 +145,20 @@ class ZoneEditor:
         elif old and not old.alias:
             ttl = old.ttl  # None keeps an automatic TTL.
         else:
-            ttl = _inherited_ttl([old, *replaced])
+            ttl = _inherited_ttl([self.find_served(name, kind), *replaced])
         change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
         return [change, *map(self.remove, replaced)]
 
     def excluded_by(self, name: OwnerName, kind: RecordType) -> list[Record]:
         """Return the records of other types that cannot exist together with a record of this name and type."""
-        others = [each for each in self._by_name.get(name, ()) if each.type is not kind]
+        others = [each for each in (*self._by_name.get(name, ()), *self._glue_at(name)) if each.type is not kind]
         excluded = [each for each in others if RecordType.CNAME in (kind, each.type)]
         if name == APEX:  # Providers either reject a CNAME here, or flatten it so that only addresses conflict.
             return [each for each in excluded if _are_interchangeable(kind, each.type)]
         return excluded
+
+    def _glue_at(self, name: str) -> list[Record]:
+        return [each for each in self._glue.values() if each.name == name]
 
     def _build_body(self, kind: RecordType, values: Sequence[str], old: Record | None) -> Mapping[str, Any]:
         """Return the spec fields that hold `values`."""
@@ -133,7 +177,7 @@ class ZoneEditor:
 
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
         """Delete some values, or the whole record set."""
-        if (old := self.find(name, kind)) is None:
+        if (old := self.find_served(name, kind)) is None:
             scope = " that you can read" if is_partial(self._zone) else ""
             raise InputError("name", f"{self._domain} has no {kind} record at {name}{scope}; see `dns-api record list`")
         present = {canonical_rdata(kind.code, wire): text for wire, text in zip(old.rdatas, old.values, strict=True)}
@@ -156,7 +200,7 @@ class ZoneEditor:
         usual, numbers = manifest["metadata"]["name"], count(2)
         while ObjectKey.parse(manifest) in self._keys:  # Its predecessor may still be terminating.
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
-        return Change(None, Record(manifest, self._domain))
+        return Change(None, Record(manifest, self._domain), self._glue.get((name, kind)))
 
     def remove(self, record: Record) -> Change:
         return self._change(record, None)
@@ -164,7 +208,7 @@ class ZoneEditor:
     def _change(self, old: Record, new: Record | None) -> Change:
         if old.owner:
             old.owner.require_editable(str(old), self._force)
-        return Change(old, new)
+        return Change(old, new, self._glue.get((old.name, old.type)))
 
     def _parse(self, kind: RecordType, values: Sequence[str], old: Record | None) -> dict[bytes, bytes]:
         stored = dict(zip(old.values, old.rdatas, strict=True)) if old else {}  # Parsing would change their case.
@@ -210,14 +254,24 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
                 with suppress(NotFound):
                     await client.delete(RECORD_SETS, **key, resource_version=version, dry_run=dry_run)
                 return change
-            write = client.update if change.old else client.create
-            stored = await write(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+            if change.old:
+                stored = await client.update(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
+            else:
+                stored = await _create(client, manifest, manager, dry_run=dry_run)
             return replace(change, new=replace(record, manifest=stored))
         except Conflict:
+            if "uid" not in manifest["metadata"]:
+                raise
             read, live = manifest["metadata"], (await client.get(RECORD_SETS, **key))["metadata"]
             if read == live or any(read.get(each) != live.get(each) for each in ("uid", "generation", "labels")):
                 raise
             manifest = {**manifest, "metadata": live}
+
+
+async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
+    if manager == APPLY_MANAGER:  # `dns-api apply` can change only the fields that it applied without --force.
+        return await client.apply(RECORD_SETS, manifest, manager=manager, dry_run=dry_run)
+    return await client.create(RECORD_SETS, manifest, dry_run=dry_run, field_manager=manager)
 
 
 async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport | None:
@@ -254,12 +308,15 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
     return PlanReport(make_plan(before, replace(before, record_sets=claims), named), (), (), ())
 
 
-async def apply_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> list[Change]:
+async def apply_changes(
+    client: Client, changes: Sequence[Change], manager: str | None = None, *, is_checked: bool = False
+) -> list[Change]:
     """Write changes and return them as stored. Raises Conflict or AlreadyExists after a concurrent edit.
 
     Deletions come last, so that providers swap a record and its replacement atomically.
+    Set `is_checked` if `check_changes` has already passed.
     """
-    if len(changes) > 1:  # Do not stop halfway because of an invalid or forbidden change.
+    if len(changes) > 1 and not is_checked:  # Do not stop halfway because of an invalid or forbidden change.
         await check_changes(client, changes, manager)
     writes = [each for each in changes if each.new]
     written = await map_concurrently(partial(_write, client, manager=manager), writes, MAX_CONCURRENT_WRITES)

@@ -11,16 +11,28 @@ from typing import Annotated, Any, Final
 import typer
 from typer.core import TyperCommand
 
+from cli.api.conditions import WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
 from cli.record.access import Reader, is_partial
-from cli.record.changes import Change, ZoneEditor, apply_changes, discard_rejected, plan_changes, wait_for_changes
-from cli.record.store import Record, get_zone, infer_zone, list_records, record_namespace, relative_name
+from cli.record.changes import (
+    Change,
+    ZoneEditor,
+    apply_changes,
+    discard_rejected,
+    plan_changes,
+    wait_for,
+    wait_for_changes,
+)
+from cli.record.glue import read_glue
+from cli.record.store import Record, get_zone, guard_message, infer_zone, list_records, record_namespace, relative_name
 from cli.record.values import InputError, parse_ttl, parse_type
 from cli.table import TableWriter
 from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests
+from controllers.api.group import ZONES
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
+from kube.objects import ObjectKey
 from zonemodel.name import APEX, OwnerName, is_at_or_below
 
 FIELD_MANAGER: Final = "dns-api-record"
@@ -114,6 +126,28 @@ def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandEr
     return CommandError("\n  ".join([f"the change {outcome}", *problems]))
 
 
+async def wait_unless_blocked(
+    client: Client, zone: Manifest, written: Sequence[Change], operation: str, timeout_s: float
+) -> None:
+    """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them."""
+
+    def is_blocked(obj: Manifest | None) -> WaitState:
+        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone)))
+
+    served = asyncio.create_task(with_progress(wait_for_changes(client, written, timeout_s)))
+    blocked = asyncio.create_task(wait_for(client, ZONES, [zone], is_blocked, timeout_s))
+    try:
+        await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
+        if not served.done() and (message := guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))):
+            raise CommandError(f"the {operation} is saved but needs confirmation\n  {message}")
+        if problems := await served:
+            raise wait_error(problems)
+    finally:
+        served.cancel()
+        blocked.cancel()
+        await asyncio.gather(served, blocked, return_exceptions=True)
+
+
 @dataclass(frozen=True, slots=True)
 class RecordArguments:
     name: Annotated[str, typer.Argument(metavar="NAME", help="Full name, or an IP address for its reverse name.")]
@@ -194,11 +228,12 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
         )
         namespace = record_namespace(flags.namespace, own, zone)
         force = record.force or flags.prints_manifests_only
-        editor = ZoneEditor(zone, await list_records(client, [zone], own), namespace, force=force)
+        records, glue = await list_records(client, [zone], own), await read_glue(client, zone)
+        editor = ZoneEditor(zone, records, namespace, glue=glue, force=force)
         name, values = relative_name(record.name, zone), group_values(kind, args)
         if verb == "delete":
             return editor.delete(name, kind, values)
-        if ttl and not values and (old := editor.find(name, kind)):
+        if ttl and not values and (old := editor.find_served(name, kind)):
             values = list(old.values)
         return (editor.add if verb == "add" else editor.set)(name, kind, values, ttl_s)
 

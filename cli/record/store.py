@@ -22,7 +22,7 @@ from controllers.api.endpoint import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import DNSSEC_LABEL, ZONES
+from controllers.api.group import CONFIRM_CHANGE, DNSSEC_LABEL, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
@@ -105,6 +105,12 @@ def summarize_status(obj: Mapping[str, Any]) -> str:
     return "Programmed"
 
 
+def guard_message(zone: Manifest) -> str:
+    """Return the message of the change guard, or an empty string if it does not block the Zone."""
+    message = str((find_condition(zone, "Programmed") or {}).get("message", ""))
+    return message if CONFIRM_CHANGE in message else ""
+
+
 @dataclass(frozen=True)
 class Record:
     """A RecordSet in the zone `domain`."""
@@ -155,6 +161,12 @@ class Record:
     def values(self) -> tuple[str, ...]:
         """The records in presentation format, which `parse_value` accepts."""
         return tuple(format_rdata(self.type.code, each) for each in self.rdatas)
+
+    def format_lines(self) -> list[str]:
+        """Return one line per record, in the style of a zone file."""
+        return [
+            f"{self.fqdn} {self.ttl or '-'} {self.type} {value}" for value in self.values or [f"alias {self.alias}"]
+        ]
 
 
 async def list_records(

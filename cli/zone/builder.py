@@ -14,7 +14,7 @@ import dns.rdatatype
 import dns.rdtypes.ANY.SOA
 import typer
 
-from controllers.api.group import API_VERSION
+from controllers.api.group import API_VERSION, GROUP
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import EXPECTED_OBJECT_NAME, is_subdomain
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
@@ -28,6 +28,9 @@ from zonemodel.rrset import RRset, ZoneData
 MAX_OBJECT_NAME: Final = 253
 MAX_ZONE_NAME: Final = 180
 """Short enough for the derived names of RecordSets, ZoneUnit parts and pages."""
+
+DEDICATED_ANNOTATION: Final = f"{GROUP}/created-for"
+"""The domain that a ZoneClass was generated for. Other zones do not pick it, because it holds that zone's settings."""
 
 _DIGEST_DIGITS: Final = 8
 _ZONE_UNIT_PART_SUFFIX: Final = re.compile(r"\.part-[0-9]+\Z")
@@ -223,13 +226,18 @@ def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iter
     }
 
 
+def source_header(apex: Apex, domain: Fqdn) -> ZoneHeader:
+    """Return the header that a ZoneClass with the SOA and NS records of `apex` gives a zone. Raises ZoneImportError."""
+    try:
+        return head_from_parameters(apex.parameters, domain)
+    except ApexError as error:
+        raise ZoneImportError(f"cannot build a ZoneClass from the SOA and NS records of {domain}: {error}") from error
+
+
 def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifest:
     if target.provider.name != PROVIDER_NAME:
         raise ZoneImportError(f"--with-zone-class requires the provider {PROVIDER_NAME}, got {target.provider.name}")
-    try:
-        head_from_parameters(apex.parameters, domain)
-    except ApexError as error:
-        raise ZoneImportError(f"cannot build a ZoneClass from the SOA and NS records of {domain}: {error}") from error
+    source_header(apex, domain)
     spec = {
         "provider": target.provider.dump(),
         "controllerName": CONTROLLER_NAME,
@@ -237,6 +245,7 @@ def _build_zone_class(domain: Fqdn, apex: Apex, target: ImportTarget) -> Manifes
         "deletionProtection": True,
     }
     metadata = _metadata(target.zone_class.name, target.zone_class.namespace or target.namespace)
+    metadata["annotations"] = {DEDICATED_ANNOTATION: domain}
     return {"apiVersion": API_VERSION, "kind": "ZoneClass", "metadata": metadata, "spec": spec}
 
 

@@ -19,17 +19,26 @@ from cli.flags import parse_duration, with_option_groups
 from cli.ownership.command import CLOUDFLARE_TOKEN_ENV, CLOUDFLARE_URL_ENV
 from cli.record.access import Reader
 from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
-from cli.zone.apply import apply_import
+from cli.zone.apply import EXIT_SKIPPED, ImportOptions, apply_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.eviction_command import evict_command
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
 from cli.zone.history_command import history_command, rollback_command
-from cli.zone.importer import format_apex, format_header_comment, format_report, import_zone, zone_domain
+from cli.zone.importer import (
+    ZoneImport,
+    format_apex,
+    format_header_comment,
+    format_problems,
+    format_summary,
+    import_zone,
+    zone_domain,
+)
+from cli.zone.lifecycle import ZoneRequest
 from cli.zone.lifecycle_command import create_command, delete_command, list_command, undelete_command
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.api.meta import NamespacedRef
+from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import is_subdomain
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
@@ -105,10 +114,10 @@ QUERY_TIMEOUT_S: Final = 5
 TRANSFER_TIMEOUT_S: Final = 30
 
 EXIT_ERROR: Final = 1
-EXIT_SKIPPED: Final = 3
 
 _IMPORT_HELP: Final = (
     "Convert a zone file, an octoDNS file or a live zone to Zone and RecordSet manifests.\n\n"
+    "With --apply, show a plan and make the zone equal to the source. You can repeat this whenever the source changes.\n\n"
     "Unsupported records are skipped and listed on standard error. The SOA and apex NS records are configured in the ZoneClass, "
     "so they are printed as ZoneClass parameters, on standard error and in a YAML comment.\n\n"
     "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
@@ -253,8 +262,13 @@ async def _read_cloudflare(zone_id: str) -> SourceZone:
 @dataclass(frozen=True, slots=True)
 class ApplyFlags:
     apply: Annotated[
-        bool, typer.Option("--apply", help="Apply the manifests, wait for them and compare the DNS answers.")
+        bool,
+        typer.Option("--apply", help="Create or update the zone, wait until it is served and compare the DNS answers."),
     ] = False
+    prune: Annotated[
+        bool, typer.Option("--prune", help="With --apply, delete the namespace's records that the source lacks.")
+    ] = False
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="With --apply, only print and check the plan.")] = False
     timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long --apply waits.")] = "5m"
     verify_server: Annotated[
         list[str] | None, typer.Option(metavar="HOST[:PORT]", help="Name server that --apply queries. Repeatable.")
@@ -263,66 +277,114 @@ class ApplyFlags:
     kubeconfig: KubeconfigOption = None
     context: ContextOption = None
 
+    def __post_init__(self) -> None:
+        for flag, is_set in (("--prune", self.prune), ("--dry-run", self.dry_run)):
+            if is_set and not self.apply:
+                raise typer.BadParameter("requires --apply", param_hint=flag)
+
+
+@dataclass(frozen=True, slots=True)
+class TargetFlags:
+    zone_class: Annotated[
+        str | None,
+        typer.Option(
+            metavar="[NAMESPACE/]NAME",
+            help="ZoneClass. Default: with --apply, as for `zone create`; otherwise the provider's short name.",
+        ),
+    ] = None
+    zone_class_namespace: Annotated[str | None, typer.Option(help="Namespace of the ZoneClass.")] = None
+    with_zone_class: Annotated[
+        bool,
+        typer.Option(
+            "--with-zone-class", help="Give the zone its own hosted ZoneClass with the source's SOA and NS records."
+        ),
+    ] = False
+    namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None
+    name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None
+    provider: Annotated[
+        str | None,
+        typer.Option(
+            help="Provider and version. Default: that of a cloud source or the ZoneClass, otherwise hosted.",
+            metavar="NAME/VERSION",
+        ),
+    ] = None
+
+    def _provider_ref(self, source: SourceZone) -> ProviderRef | None:
+        if self.provider:
+            return parse_provider_ref(self.provider, HOSTED_PROVIDER)
+        return source.provider.binding.provider if source.provider and source.zone_id else None
+
+    def build_target(self, source: SourceZone) -> ImportTarget:
+        """Return the names for manifests, which are chosen without asking the API server."""
+        provider = self._provider_ref(source) or parse_provider_ref(HOSTED_PROVIDER, HOSTED_PROVIDER)
+        zone_name = parse_object_name(self.name or zone_object_name(zone_domain(source)), "--name")
+        default_class = zone_name if self.with_zone_class else provider.name.partition(".")[0]
+        namespace, _, class_name = (self.zone_class or default_class).rpartition("/")
+        if namespace and self.zone_class_namespace:
+            raise typer.BadParameter("--zone-class already has a namespace", param_hint="--zone-class-namespace")
+        zone_class = NamespacedRef(
+            namespace=namespace or self.zone_class_namespace, name=parse_object_name(class_name, "--zone-class")
+        )
+        return ImportTarget(zone_name, self.namespace, zone_class, provider, self.with_zone_class)
+
+    def build_request(self, source: SourceZone, default_namespace: str) -> ZoneRequest:
+        """Return what the user chose. The rest depends on the existing objects."""
+        ref = self.build_target(source).zone_class
+        return ZoneRequest(
+            zone_domain(source),
+            self.namespace or default_namespace,
+            name=self.name,
+            zone_class=f"{ref.namespace}/{ref.name}" if ref.namespace else self.zone_class,
+            provider=self._provider_ref(source),
+            with_class=self.with_zone_class,
+        )
+
 
 def import_command(
     source: SourceFlags,
     flags: ApplyFlags,
-    zone_class: Annotated[
-        str | None, typer.Option(help="Name of the ZoneClass. Default: the provider's short name, such as hosted.")
-    ] = None,
-    zone_class_namespace: Annotated[str | None, typer.Option(help="Namespace of the ZoneClass.")] = None,
-    with_zone_class: Annotated[
-        bool, typer.Option("--with-zone-class", help="Also generate a hosted ZoneClass from the SOA and NS records.")
-    ] = False,
-    namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None,
-    name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None,
-    provider: Annotated[
-        str | None,
-        typer.Option(
-            help="Provider and version. Default: that of a cloud source, otherwise hosted.", metavar="NAME/VERSION"
-        ),
-    ] = None,
+    target: TargetFlags,
     output_format: Annotated[
         ManifestFormat, typer.Option("--output", "-o", "--format", help="Output format.")
     ] = ManifestFormat.YAML,
     output: OutputFileOption = None,
     limit: Annotated[int | None, typer.Option(min=1, help="Import only the first N record sets.")] = None,
     strict: Annotated[
-        bool, typer.Option("--strict", help="Write no output if any record set would be skipped or changed.")
+        bool, typer.Option("--strict", help="Write nothing if any record set would be skipped or changed.")
     ] = False,
 ) -> None:
+    if limit and flags.prune:
+        raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
     with _exit_on_error():
         zone = source.read()
-        provider_ref = parse_provider_ref(provider or HOSTED_PROVIDER, HOSTED_PROVIDER)
-        if provider is None and zone.provider and zone.zone_id:
-            provider_ref = zone.provider.binding.provider
-        zone_class = zone_class or provider_ref.name.partition(".")[0]
-        zone_name = name or zone_object_name(zone_domain(zone))
-        target = ImportTarget(
-            parse_object_name(zone_name, "--name"),
-            namespace,
-            NamespacedRef(namespace=zone_class_namespace, name=parse_object_name(zone_class, "--zone-class")),
-            provider_ref,
-            with_zone_class,
-        )
-        result = import_zone(zone, target, limit)
-        for line in (*format_apex(result, target.zone_class), *format_report(result)):
+
+        def write_manifests(result: ZoneImport, zone_class: NamespacedRef) -> None:
+            comment = format_header_comment(result, source.label, zone_class)
+            _write(dump_manifests(result.manifests, output_format, comment), output)
+
+        if flags.apply:
+            connection = connect(flags.kubeconfig, flags.context)
+            request = target.build_request(zone, connection.namespace)
+            options = _import_options(flags, request.namespace, limit=limit, strict=strict)
+            save = write_manifests if output else None
+            run_with_client(connection, lambda client: apply_import(client, zone, request, options, save))
+            return
+
+        names = target.build_target(zone)
+        result = import_zone(zone, names, limit)
+        for line in (*format_apex(result, names.zone_class), *format_problems(result), *format_summary(result)):
             typer.echo(line, err=True)
         if strict and not result.is_exact:
             typer.echo("no manifests written because of --strict", err=True)
             raise typer.Exit(EXIT_SKIPPED)
-        if output or not flags.apply:
-            comment = format_header_comment(result, source.label, target.zone_class)
-            _write(dump_manifests(result.manifests, output_format, comment), output)
-    if flags.apply:
-        timeout_s = parse_duration(flags.timeout, "--timeout")
-        servers = tuple(parse_server_option(each, "--verify-server") for each in flags.verify_server or ())
-        connection = connect(flags.kubeconfig, flags.context)
-        request = VerifyRequest(
-            zone_name, namespace or connection.namespace, servers, (), QUERY_TIMEOUT_S, flags.system_namespace
-        )
-        run_with_client(connection, lambda client: apply_import(client, result, request, timeout_s))
+        write_manifests(result, names.zone_class)
     raise typer.Exit(EXIT_SKIPPED if result.skipped else 0)
+
+
+def _import_options(flags: ApplyFlags, namespace: str, *, limit: int | None, strict: bool) -> ImportOptions:
+    servers = tuple(parse_server_option(each, "--verify-server") for each in flags.verify_server or ())
+    verify = VerifyRequest("", namespace, servers, (), QUERY_TIMEOUT_S, flags.system_namespace)
+    return ImportOptions(limit, strict, flags.prune, flags.dry_run, parse_duration(flags.timeout, "--timeout"), verify)
 
 
 def _read_api(

@@ -13,12 +13,12 @@ from functools import reduce
 from operator import xor
 from typing import Final
 
-from cli.api.conditions import find_condition
 from cli.api.connection import CommandError
 from cli.record.changes import Change, apply_changes
-from cli.record.store import Record, find_owner
+from cli.record.glue import Glue, read_glue
+from cli.record.store import Record, find_owner, guard_message
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_UNITS, ZONES
+from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone_history import (
     CONTENT_FIELDS,
     ZONE_HISTORIES,
@@ -77,6 +77,13 @@ class History:
 class Step:
     change: RecordChange
     note: str = ""
+    glue: Content | None = None
+    """What the ZoneClass serves at this name and type while there is no RecordSet."""
+
+    @property
+    def served(self) -> RecordChange:
+        """The change as clients see it."""
+        return self.change.model_copy(update={"old": self.change.old or self.glue, "new": self.change.new or self.glue})
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,12 +109,6 @@ def format_content(kind: str, content: Content | None) -> list[str]:
     record = Record({"spec": content | {"type": kind}}, Fqdn(""))
     options = [f"options={json.dumps(content['options'], sort_keys=True)}"] if content.get("options") else []
     return [f"{record.ttl or '-'} {value}" for value in (*record.values, *options)]
-
-
-def guard_message(zone: Manifest) -> str:
-    """Return the message of the change guard, or an empty string if it does not block the Zone."""
-    message = str((find_condition(zone, "Programmed") or {}).get("message", ""))
-    return message if CONFIRM_CHANGE in message else ""
 
 
 async def read_history(client: Client, zone: ObjectKey) -> History:
@@ -148,7 +149,7 @@ async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> Roll
         if has_unpublished_edit:
             targets.setdefault(key, content_of(item))
 
-    planner = _Planner(manifest, objects, history.items, RollbackPlan(revision))
+    planner = _Planner(manifest, objects, history.items, await read_glue(client, manifest), RollbackPlan(revision))
     sources = history.sources()
     # Undoing only the changes that are left would restore a state that the user did not ask for.
     trimmed = {namespace: number for namespace, number in sorted(history.dropped.items()) if number > revision}
@@ -201,9 +202,10 @@ class _Planner:
         zone: Manifest,
         objects: Mapping[ObjectKey, Manifest],
         items: Mapping[ObjectKey, UnitRecordSet],
+        glue: Glue,
         plan: RollbackPlan,
     ) -> None:
-        self._zone, self._objects, self._plan = zone, objects, plan
+        self._zone, self._objects, self._glue, self._plan = zone, objects, glue, plan
         self._key, self._domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
         for key, item in items.items():
@@ -259,7 +261,9 @@ class _Planner:
         kept = {name: value for name, value in base["spec"].items() if name not in CONTENT_FIELDS}
         record, owner = Record(base, self._domain), find_owner(base)
         restored = replace(record, manifest=base | {"spec": kept | new}) if new else None
-        self._plan.steps.append(Step(change, f"{owner.name} may revert this" if owner else ""))
+        note = f"{owner.name} may revert this" if owner else ""
+        glue = self._glue.get((change.name, change.type))
+        self._plan.steps.append(Step(change, note, glue.manifest["spec"] if glue else None))
         self._plan.writes.append(Change(record if old else None, restored))
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
@@ -10,12 +9,10 @@ from typing import Annotated
 
 import typer
 
-from cli.api.conditions import WaitState
 from cli.api.connection import CommandError, run_with_client
 from cli.flags import OutputFormat, parse_duration, print_data
 from cli.output import escape_line
-from cli.record.changes import wait_for, wait_for_changes
-from cli.record.command import CommonFlags, WriteFlags, wait_error, with_progress
+from cli.record.command import CommonFlags, WriteFlags, wait_unless_blocked
 from cli.record.store import get_zone, relative_name
 from cli.table import TableWriter
 from cli.zone.history import (
@@ -23,12 +20,10 @@ from cli.zone.history import (
     RollbackPlan,
     apply_rollback,
     format_content,
-    guard_message,
     plan_rollback,
     read_history,
 )
 from cli.zone.manifests import Manifest
-from controllers.api.group import ZONES
 from controllers.api.zone_history import RecordChange, Revision
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict
@@ -144,28 +139,12 @@ def require_confirmation() -> None:
 
 
 async def _apply(client: Client, zone: Manifest, plan: RollbackPlan, flags: WriteFlags) -> int:
-    def is_blocked(obj: Manifest | None) -> WaitState:
-        return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone)))
-
     try:
         written = await apply_rollback(client, plan)
     except (AlreadyExists, Conflict) as error:
         raise CommandError(f"a record changed after the plan was made; retry with --to {plan.revision}") from error
     if flags.wait:
-        served = asyncio.create_task(with_progress(wait_for_changes(client, written, flags.timeout_s)))
-        blocked = asyncio.create_task(wait_for(client, ZONES, [zone], is_blocked, flags.timeout_s))
-        try:
-            await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
-            if not served.done() and (
-                message := guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
-            ):
-                raise CommandError(f"the rollback is saved but needs confirmation\n  {message}")
-            if problems := await served:
-                raise wait_error(problems)
-        finally:
-            served.cancel()
-            blocked.cancel()
-            await asyncio.gather(served, blocked, return_exceptions=True)
+        await wait_unless_blocked(client, zone, written, "rollback", flags.timeout_s)
     flags.report(
         f"{zone['spec']['domainName']} {'rolled' if flags.wait else 'is rolling'} back to revision {plan.revision}"
     )
@@ -205,7 +184,7 @@ def _diff(change: RecordChange, zone: Manifest) -> list[str]:
 def _format_plan(plan: RollbackPlan, zone: Manifest) -> Iterator[str]:
     yield f"Rollback of {zone['spec']['domainName']} to revision {plan.revision}:"
     for step in plan.steps:
-        yield from (f"  {line}" for line in _diff(step.change, zone))
+        yield from (f"  {line}" for line in _diff(step.served, zone))
         if step.note:
             yield f"    warning: {escape_line(step.note)}"
     for step in plan.skipped:

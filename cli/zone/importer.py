@@ -282,12 +282,11 @@ def _skip_reason(field_error: FieldError, owner: OwnerName, record_type: RecordT
     return SkipReason.NAME
 
 
-def format_report(result: ZoneImport) -> Iterator[str]:
-    """Yield one line per warning and per skipped or changed record set, followed by the summary."""
+def format_problems(result: ZoneImport) -> Iterator[str]:
+    """Yield one line per warning and per skipped or changed record set."""
     yield from (f"warning: {each}" for each in result.warnings)
     yield from (f"skipped: {each.name} {each.type}: {each.reason}; {each.detail}" for each in result.skipped)
     yield from (f"changed: {each.name} {each.type}: {each.detail}" for each in result.changed)
-    yield from format_summary(result)
 
 
 def format_summary(result: ZoneImport) -> Iterator[str]:

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from dataclasses import dataclass, field
+from typing import Any
 
 from cli.api.connection import CommandError
 from cli.api.installation import find_up_address
 from cli.record.access import Reader
 from cli.record.values import REVERSE_SUFFIXES, parse_name
-from cli.zone.builder import Apex, ImportTarget, ZoneImportError, build_zone_manifests, zone_object_name
-from cli.zone.manifests import Manifest
-from controllers.api.group import GROUP, NAMESPACES, ZONE_CLASSES, ZONES
+from cli.zone.builder import (
+    DEDICATED_ANNOTATION,
+    Apex,
+    ImportTarget,
+    ZoneImportError,
+    build_zone_manifests,
+    zone_object_name,
+)
+from cli.zone.manifests import Manifest, class_key
+from controllers.api.group import GROUP, NAMESPACES, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -24,85 +32,208 @@ from kube.errors import Forbidden, KubeError, NotFound
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, is_at_or_below
 
-DEDICATED_ANNOTATION: Final = f"{GROUP}/created-for"
-"""The domain that a ZoneClass was generated for. Zones do not share these, because DNSSEC is set in the class."""
 
+@dataclass(frozen=True, slots=True)
+class ZoneRequest:
+    """What the user asks for when creating or importing a zone.
 
-async def build_zone(
-    client: Client,
-    domain: str,
-    namespace: str,
-    *,
-    zone_class: str | None = None,
-    provider: str = "",
-    name_servers: Sequence[str] = (),
-    dnssec: bool = False,
-) -> list[Manifest]:
-    """Return a new Zone, preceded by a hosted ZoneClass if no existing one fits. Raises CommandError.
-
-    `zone_class` is [NAMESPACE/]NAME, and each name server is NAME[=ADDRESS,...]. `provider` is NAME[/VERSION], and is
-    used if the user cannot read `zone_class`.
+    Attributes:
+        name: The name of the Zone object, if it is not derived from the domain.
+        zone_class: [NAMESPACE/]NAME of the class to use or, with `with_class`, to create.
+        provider: Limits the choice of classes. It is required for a class that the user cannot read.
+        name_servers: NAME[=ADDRESS,...] entries for a new hosted class.
+        apex: The SOA and NS records of an imported zone, which a new hosted class gets.
+        with_class: Create a class from `apex` even if an existing one would do.
     """
-    name = zone_object_name(Fqdn(domain))
 
-    def build(key: ObjectKey, provider: ProviderRef, parameters: Manifest | None = None) -> list[Manifest]:
-        ref = NamespacedRef(name=key.name, namespace=None if key.namespace == namespace else key.namespace)
-        target = ImportTarget(name, namespace, ref, provider, with_class=bool(parameters))
-        try:
-            return list(build_zone_manifests(Fqdn(domain), Apex(None, parameters or {}), target))
-        except ZoneImportError as error:
-            raise CommandError(f"invalid --name-server: {error.__cause__}") from error
+    domain: Fqdn
+    namespace: str
+    name: str | None = None
+    zone_class: str | None = None
+    provider: ProviderRef | None = None
+    name_servers: Sequence[str] = ()
+    dnssec: bool = False
+    apex: Apex = field(default_factory=lambda: Apex(None, {"nameServers": []}))
+    with_class: bool = False
 
-    scope, _, wanted = (zone_class or "").rpartition("/")
+    @property
+    def zone_name(self) -> str:
+        return self.name or zone_object_name(self.domain)
+
+    @property
+    def class_key(self) -> ObjectKey:
+        """The class that the user named, or else the one that would be created."""
+        namespace, _, name = (self.zone_class or self.zone_name).rpartition("/")
+        return ObjectKey(namespace or self.namespace, name)
+
+
+def parse_provider(text: str) -> ProviderRef | None:
+    """Parse NAME[/VERSION], where NAME can be short, such as `hosted`. Empty text gives None."""
+    if not text:
+        return None
+    name, _, version = text.partition("/")
+    return ProviderRef(name=name if "." in name else f"{name}.{GROUP}", version=version or VERSION)
+
+
+async def find_zone(client: Client, domain: str, namespace: str, name: str | None = None) -> Manifest | None:
+    """Return the namespace's Zone for a domain. Raises CommandError if `name` is needed or has another domain."""
+    zones = (await client.list(ZONES, namespace=namespace)).items
+    for zone in zones:
+        if zone["metadata"]["name"] == name and zone["spec"]["domainName"] != domain:
+            raise CommandError(f"Zone {namespace}/{name} is for {zone['spec']['domainName']}; choose another --name")
+    matches = [
+        each for each in zones if each["spec"]["domainName"] == domain and name in (None, each["metadata"]["name"])
+    ]
+    if len(matches) > 1:
+        names = ", ".join(each["metadata"]["name"] for each in matches)
+        raise CommandError(f"several Zones have the domain {domain}; set --name to one of {names}")
+    return matches[0] if matches else None
+
+
+async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
+    """Return a new Zone, preceded by a new hosted ZoneClass if no existing one fits.
+
+    Raises CommandError, or ZoneImportError if `request.apex` is needed and invalid.
+    """
+    if request.with_class:
+        return await _build_with_imported_class(client, request)
     try:
-        classes = list(map(parse_zone_class, await Reader(client, scope or namespace).list_visible(ZONE_CLASSES)))
+        listed = await Reader(client, request.class_key.namespace).list_visible(ZONE_CLASSES)
     except Forbidden:
-        if not wanted:
+        if not request.zone_class:
             raise
-        if dnssec or not provider:
-            fix = "omit --dnssec, because the class decides" if dnssec else "set --provider, such as hosted or route53"
-            raise CommandError(f"you cannot read ZoneClass {zone_class}; {fix}") from None
-        short, _, version = provider.partition("/")
-        ref = ProviderRef(name=short if "." in short else f"{short}.{GROUP}", version=version or "v1alpha1")
-        return build(ObjectKey(scope or namespace, wanted), ref)
-    labels = {"kubernetes.io/metadata.name": namespace}
-    with suppress(Forbidden):
-        labels = (await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {})
-    if wanted:
-        usable = [each for each in classes if each.key == (scope or namespace, wanted)]
-        usable = usable or [each for each in classes if not scope and each.meta.name == wanted]
-        if not usable:
-            where = "" if scope else " in a namespace that you can read"
-            raise CommandError(f"ZoneClass {zone_class} does not exist{where}; specify one as NAMESPACE/NAME")
+        return _build_with_unreadable_class(request)
+    classes = list(map(parse_zone_class, listed))
+
+    if request.zone_class:
+        candidates = _find_named_classes(request, classes)
+    elif request.name_servers:
+        candidates = []  # The user asks for a new class.
     else:
-        usable = [
-            each
-            for each in classes
-            if not (name_servers or each.deleting or each.spec.provider.name == EXTERNAL)
-            and each.meta.annotations.get(DEDICATED_ANNOTATION, domain) == domain
-            and evaluate_zone_grant(parse_zone(build(each.key, each.spec.provider)[0]), each, labels).accepted
-        ]
-    fitting = [each for each in usable if not dnssec or _parameters(each).get("dnssec", {}).get("enabled")]
-    if len(choices := fitting or usable) > 1:
-        names = ", ".join(f"{each.key} ({each.spec.provider.name})" for each in choices)
-        raise CommandError(f"several ZoneClasses allow {domain}; set --zone-class to one of {names}")
-    if fitting:
-        return build(fitting[0].key, fitting[0].spec.provider)
-    # Copying another namespace's class would bypass its policy.
-    if usable and (wanted or usable[0].spec.provider != BINDING.provider or usable[0].meta.namespace != namespace):
-        raise CommandError(f"ZoneClass {usable[0].key} does not sign zones; choose another, or set --name-server")
-    servers = [_parse_name_server(each, domain) for each in name_servers]
-    own = [each for each in classes if each.meta.namespace == namespace]
-    parameters: Manifest = (
-        _parameters(usable[0]) if usable else {"nameServers": servers or await _servers(client, domain, own)}
-    )
-    if dnssec:
-        parameters["dnssec"] = parameters.get("dnssec", {}) | {"enabled": True}
-    manifests = build(ObjectKey(namespace, name), BINDING.provider, parameters)
-    manifests[0]["metadata"]["annotations"] = {DEDICATED_ANNOTATION: domain}
-    if usable and usable[0].spec.change_guard:
-        manifests[0]["spec"]["changeGuard"] = usable[0].spec.change_guard.dump()
-    return manifests
+        labels = await _namespace_labels(client, request.namespace)
+        candidates = [each for each in classes if _is_eligible(each, request, labels)]
+    chosen = _choose_class(request, candidates)
+
+    if chosen is None:
+        return await _build_with_new_class(client, request, classes)
+    if request.dnssec and not _signs(chosen):
+        return _build_with_signed_copy(request, chosen)
+    return _build(request, chosen.key, chosen.spec.provider)
+
+
+def _build(
+    request: ZoneRequest, key: ObjectKey, provider: ProviderRef, parameters: Manifest | None = None
+) -> list[Manifest]:
+    """Return a Zone that uses the class `key`. With `parameters`, that class is built too."""
+    ref = NamespacedRef(name=key.name, namespace=None if key.namespace == request.namespace else key.namespace)
+    target = ImportTarget(request.zone_name, request.namespace, ref, provider, with_class=parameters is not None)
+    if parameters is not None and request.dnssec:
+        parameters = parameters | {"dnssec": parameters.get("dnssec", {}) | {"enabled": True}}
+    return list(build_zone_manifests(request.domain, Apex(None, parameters or {}), target))
+
+
+def _build_with_unreadable_class(request: ZoneRequest) -> list[Manifest]:
+    problem = f"you cannot read ZoneClass {request.zone_class}"
+    if request.dnssec:
+        raise CommandError(f"{problem}; omit --dnssec, because the class decides")
+    if request.provider is None:
+        raise CommandError(f"{problem}; set --provider, such as hosted or route53")
+    return _build(request, request.class_key, request.provider)
+
+
+async def _build_with_imported_class(client: Client, request: ZoneRequest) -> list[Manifest]:
+    manifests = _build(request, request.class_key, request.provider or BINDING.provider, dict(request.apex.parameters))
+    try:
+        await client.get(ZONE_CLASSES, **request.class_key._asdict())
+    except NotFound:
+        return manifests
+    fix = "choose another --zone-class, or omit --with-zone-class to use it"
+    raise CommandError(f"ZoneClass {request.class_key} already exists; {fix}")
+
+
+async def _build_with_new_class(client: Client, request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[Manifest]:
+    if request.provider and request.provider.name != BINDING.provider.name:
+        problem = f"no ZoneClass of {request.provider.name} that you can read allows {request.domain}"
+        raise CommandError(f"{problem}; create one, or set --zone-class NAMESPACE/NAME")
+    if request.apex.parameters["nameServers"]:
+        return _build(request, request.class_key, BINDING.provider, dict(request.apex.parameters))
+    servers = [_parse_name_server(each, request.domain) for each in request.name_servers]
+    if not servers:
+        own = [each for each in classes if each.meta.namespace == request.namespace]
+        servers = await _default_name_servers(client, request.domain, own)
+    try:
+        return _build(request, request.class_key, BINDING.provider, {**request.apex.parameters, "nameServers": servers})
+    except ZoneImportError as error:
+        raise CommandError(f"invalid --name-server: {error.__cause__}") from error
+
+
+def _build_with_signed_copy(request: ZoneRequest, original: ZoneClass) -> list[Manifest]:
+    """Copy a class and enable DNSSEC in the copy, so that the zones of the original stay unsigned."""
+    # A named class must be used as it is, and copying another namespace's class would bypass its policy.
+    is_own_hosted = original.spec.provider == BINDING.provider and original.meta.namespace == request.namespace
+    if request.zone_class or not is_own_hosted:
+        raise CommandError(f"ZoneClass {original.key} does not sign zones; choose another, or set --name-server")
+    copy, zone = _build(request, request.class_key, BINDING.provider, _parameters(original))
+    if original.spec.change_guard:
+        copy["spec"]["changeGuard"] = original.spec.change_guard.dump()
+    return [copy, zone]
+
+
+def _find_named_classes(request: ZoneRequest, classes: Sequence[ZoneClass]) -> list[ZoneClass]:
+    """Return the classes that `request.zone_class` can mean. A bare name prefers the user's own namespace."""
+    key, is_qualified = request.class_key, "/" in str(request.zone_class)
+    found = [each for each in classes if each.key == key]
+    if not found and not is_qualified:
+        found = [each for each in classes if each.meta.name == key.name]
+    if not found:
+        where = "" if is_qualified else " in a namespace that you can read"
+        raise CommandError(f"ZoneClass {request.zone_class} does not exist{where}; specify one as NAMESPACE/NAME")
+    matching = [each for each in found if _has_provider(each, request)]
+    if not matching:
+        provider = found[0].spec.provider
+        fix = f"choose another, or set --provider {provider.name}/{provider.version}"
+        raise CommandError(f"ZoneClass {found[0].key} has another provider; {fix}")
+    return matching
+
+
+async def _namespace_labels(client: Client, namespace: str) -> Mapping[str, str]:
+    with suppress(Forbidden):
+        return dict((await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {}))
+    return {"kubernetes.io/metadata.name": namespace}
+
+
+def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: Mapping[str, str]) -> bool:
+    """Return whether a class can be chosen for a user who did not name it."""
+    if zone_class.deleting or not _has_provider(zone_class, request):
+        return False
+    if zone_class.spec.provider.name == EXTERNAL and request.provider is None:
+        return False  # It only observes DNS, so nobody would serve the zone.
+    if DEDICATED_ANNOTATION in zone_class.meta.annotations and not is_dedicated(zone_class, request.domain):
+        return False
+    (zone,) = _build(request, zone_class.key, zone_class.spec.provider)
+    return evaluate_zone_grant(parse_zone(zone), zone_class, namespace_labels).accepted
+
+
+def _choose_class(request: ZoneRequest, candidates: Sequence[ZoneClass]) -> ZoneClass | None:
+    """Return the only candidate, or with --dnssec the only one that signs. Raises CommandError if there are several."""
+    if request.dnssec:
+        candidates = list(filter(_signs, candidates)) or candidates
+    if len(candidates) > 1:
+        names = ", ".join(f"{each.key} ({each.spec.provider.name})" for each in candidates)
+        raise CommandError(f"several ZoneClasses allow {request.domain}; set --zone-class to one of {names}")
+    return candidates[0] if candidates else None
+
+
+def is_dedicated(zone_class: ZoneClass, domain: str) -> bool:
+    return zone_class.meta.annotations.get(DEDICATED_ANNOTATION) == domain
+
+
+def _has_provider(zone_class: ZoneClass, request: ZoneRequest) -> bool:
+    return request.provider is None or request.provider.name == zone_class.spec.provider.name
+
+
+def _signs(zone_class: ZoneClass) -> bool:
+    return bool(_parameters(zone_class).get("dnssec", {}).get("enabled"))
 
 
 def _parameters(zone_class: ZoneClass) -> dict[str, Any]:
@@ -116,7 +247,7 @@ def _parse_name_server(text: str, domain: str) -> Manifest:
     return {"name": parse_name(name), **({"addresses": addresses.split(",")} if addresses else {})}
 
 
-async def _servers(client: Client, domain: str, classes: Sequence[ZoneClass]) -> list[Manifest]:
+async def _default_name_servers(client: Client, domain: str, classes: Sequence[ZoneClass]) -> list[Manifest]:
     """Return default name servers: those of a parent or forward zone, or else the address of `dns-api up`."""
     address, is_reverse = await find_up_address(client), domain.endswith(REVERSE_SUFFIXES)
     for each in sorted(classes, key=lambda each: each.meta.creation_timestamp):
@@ -144,10 +275,6 @@ async def create_zone(client: Client, manifests: Sequence[Manifest], *, dry_run:
         raise
 
 
-def class_key(zone: Manifest) -> ObjectKey:
-    return NamespacedRef(**zone["spec"]["zoneClassRef"]).resolve_key(zone["metadata"]["namespace"])
-
-
 async def zones_of_class(client: Client, zone_class: Manifest) -> list[Manifest]:
     """Return every Zone that uses a class. Raises Forbidden if the user cannot see all of them."""
     parsed = parse_zone_class(zone_class)
@@ -160,6 +287,6 @@ async def delete_dedicated_class(client: Client, zone: Manifest) -> None:
     with suppress(NotFound, Forbidden):
         key = class_key(zone)
         found = await client.get(ZONE_CLASSES, namespace=key.namespace, name=key.name)
-        dedicated = found["metadata"].get("annotations", {}).get(DEDICATED_ANNOTATION) == zone["spec"]["domainName"]
+        dedicated = is_dedicated(parse_zone_class(found), zone["spec"]["domainName"])
         if dedicated and not await zones_of_class(client, found):
             await client.delete(ZONE_CLASSES, namespace=key.namespace, name=key.name, uid=found["metadata"]["uid"])

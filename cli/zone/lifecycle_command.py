@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Annotated, Final
 
 import typer
@@ -16,15 +16,22 @@ from cli.record.changes import Change, apply_changes, is_rejected, is_served, wa
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
 from cli.record.store import Record, find_owner, get_zone, list_records, summarize_status
 from cli.record.values import parse_domain
-from cli.zone.lifecycle import build_zone, class_key, create_zone, delete_dedicated_class, zones_of_class
-from cli.zone.manifests import Manifest, zone_ref_key
+from cli.zone.lifecycle import (
+    ZoneRequest,
+    build_zone,
+    create_zone,
+    delete_dedicated_class,
+    parse_provider,
+    zones_of_class,
+)
+from cli.zone.manifests import Manifest, class_key, zone_ref_key
 from cli.zone.undelete import annotate_zone, undelete_zone
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from zonemodel.name import ancestors
+from zonemodel.name import Fqdn, ancestors
 
 ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="Domain, network or [NAMESPACE/]NAME of the Zone.")]
 WholeClassOption = Annotated[
@@ -64,48 +71,74 @@ def create_command(
     if provider and not zone_class:
         raise typer.BadParameter("requires --zone-class", param_hint="--provider")
     connection = flags.connect()
-    namespace = connection.namespace
 
     async def create(client: Client) -> int:
-        domain, zones = parse_domain(name), await Reader(client, namespace).list_visible(ZONES)
-        same = (each for each in zones if each["spec"]["domainName"] == domain)
-        if existing := next((each for each in same if each["metadata"]["namespace"] == namespace), None):
-            if zone_class or name_server or dnssec:
-                fix = f"run `dns-api dnssec enable {domain}`" if dnssec else f"edit ZoneClass {class_key(existing)}"
-                raise CommandError(f"zone {domain} already exists; to change it, {fix}")
-            zone, manifests = existing, [existing]
-            flags.report(f"zone {domain} already exists")
-        else:
-            manifests = await build_zone(
-                client,
-                domain,
-                namespace,
-                zone_class=zone_class,
-                provider=provider,
-                name_servers=name_server or (),
-                dnssec=dnssec,
-            )
-            zone = await create_zone(client, manifests, dry_run=flags.dry_run)
-            verb, new = "would create" if flags.dry_run else "created", "the new " if manifests[1:] else ""
-            flags.report(f"{verb} Zone {ObjectKey.parse(zone)} with {new}ZoneClass {class_key(zone)}")
-        if flags.wait and not flags.dry_run:
-            check = _is_signed if dnssec else is_served
-            problems = await with_progress(wait_for(client, ZONES, [zone], check, flags.timeout_s))
-            zone = await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
-            if discarded := bool(problems) and not existing and is_rejected(zone):
-                await _delete(client, zone, flags)
-            if problems:
-                raise wait_error(problems, discarded=discarded)
-            servers = " ".join(zone["status"].get("nameServers", ()))
-            flags.report(f"zone {domain} is served by {servers or 'its provider'}")
-            domains = {each["spec"]["domainName"] for each in zones}
-            if servers and not existing and (parent := next(filter(domains.__contains__, ancestors(domain)), None)):
-                flags.report(f"delegate it with `dns-api record set {domain} NS {servers} --zone {parent}`")
-            _report_dnssec(zone, flags)
-        flags.print_manifests(manifests)
+        request = ZoneRequest(
+            Fqdn(parse_domain(name)),
+            connection.namespace,
+            zone_class=zone_class,
+            provider=parse_provider(provider),
+            name_servers=name_server or (),
+            dnssec=dnssec,
+        )
+        zones = await Reader(client, request.namespace).list_visible(ZONES)
+        for zone in zones:
+            if (zone["metadata"]["namespace"], zone["spec"]["domainName"]) == (request.namespace, request.domain):
+                await _confirm_existing(client, zone, request, flags)
+                return 0
+        await _create(client, request, {each["spec"]["domainName"] for each in zones}, flags)
         return 0
 
     run_with_client(connection, create)
+
+
+async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest, flags: WriteFlags) -> None:
+    """Succeed, so that scripts can repeat the command, unless that would ignore a setting."""
+    exists = f"zone {request.domain} already exists"
+    if request.dnssec:
+        raise CommandError(f"{exists}; to change it, run `dns-api dnssec enable {request.domain}`")
+    if request.zone_class or request.name_servers:
+        raise CommandError(f"{exists}; to change it, edit ZoneClass {class_key(zone)}")
+    flags.report(exists)
+    if flags.wait and not flags.dry_run:
+        if problems := await with_progress(wait_for(client, ZONES, [zone], is_served, flags.timeout_s)):
+            raise wait_error(problems)
+        _report_served(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()), flags)
+    flags.print_manifests([zone])
+
+
+async def _create(client: Client, request: ZoneRequest, other_domains: Container[str], flags: WriteFlags) -> None:
+    manifests = await build_zone(client, request)
+    zone = await create_zone(client, manifests, dry_run=flags.dry_run)
+    verb = "would create" if flags.dry_run else "created"
+    new = "the new " if len(manifests) > 1 else ""
+    flags.report(f"{verb} Zone {ObjectKey.parse(zone)} with {new}ZoneClass {class_key(zone)}")
+    if flags.wait and not flags.dry_run:
+        zone = await wait_for_new_zone(client, zone, _is_signed if request.dnssec else is_served, flags.timeout_s)
+        parent = next((each for each in ancestors(request.domain) if each in other_domains), None)
+        _report_served(zone, flags, parent)
+    flags.print_manifests(manifests)
+
+
+async def wait_for_new_zone(
+    client: Client, zone: Manifest, check: Callable[[Manifest | None], WaitState], timeout_s: float
+) -> Manifest:
+    """Return the Zone once it passes `check`. Raises CommandError otherwise, after deleting it if it was rejected."""
+    problems = await with_progress(wait_for(client, ZONES, [zone], check, timeout_s))
+    zone = await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
+    if not problems:
+        return zone
+    if is_rejected(zone):
+        await _delete(client, zone, WriteFlags(timeout=f"{timeout_s:f}"))
+    raise wait_error(problems, discarded=is_rejected(zone))
+
+
+def _report_served(zone: Manifest, flags: WriteFlags, parent: str | None = None) -> None:
+    domain, servers = zone["spec"]["domainName"], " ".join(zone["status"].get("nameServers", ()))
+    flags.report(f"zone {domain} is served by {servers or 'its provider'}")
+    if servers and parent:
+        flags.report(f"delegate it with `dns-api record set {domain} NS {servers} --zone {parent}`")
+    _report_dnssec(zone, flags)
 
 
 def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFlags) -> None:

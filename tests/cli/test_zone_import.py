@@ -6,6 +6,7 @@ import json
 import os
 from pathlib import Path
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 import yaml
@@ -133,7 +134,8 @@ def test_with_zone_class_generates_a_zone_class() -> None:
         run(ZONES / "small.zone", "--with-zone-class", "--zone-class", "ours", "-n", "dns")
     )
     assert zone_class["kind"] == "ZoneClass"
-    assert zone_class["metadata"] == {"name": "ours", "namespace": "dns"}
+    assert zone_class["metadata"] == {"name": "ours", "namespace": "dns", "annotations": ANY}
+    assert zone_class["metadata"]["annotations"] == {"dns.appthrust.io/created-for": zone["spec"]["domainName"]}
     assert zone_class["spec"]["controllerName"] == "hosted.dns.appthrust.io/controller"
     assert zone_class["spec"]["parameters"]["negativeTTL"] == 60
     assert zone["spec"]["zoneClassRef"] == {"name": "ours"}

@@ -63,7 +63,10 @@ def assert_survives(product: Product, kubectl: Command, path: Path) -> None:
     assert 0 < (serial - old_serial) % 2**32 < 2**31
     axfr = ("--axfr", address, "--origin", domain)
     assert sorted(map(str, documents(run(*axfr, *flags))[1:])) == sorted(map(str, documents(run(path, *flags))[1:]))
-    assert f"ZoneClass {domain} exists with other settings" in run(*axfr, *apply).stderr
+    repeated = run(*axfr, *apply, "--prune")
+    assert repeated.exit_code == 0, repeated.output
+    assert "Plan: 0 to create, 0 to change, 0 to delete" in repeated.stdout
+    assert split_serial(transfer()) == (serial, expected)
 
 
 @pytest.mark.skipif(not MIGRATION.is_dir(), reason="migration zones not found in DNS_API_DATA")

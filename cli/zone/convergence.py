@@ -1,0 +1,108 @@
+"""The changes that make a zone equal to an imported one. Nothing here prints or writes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from cli.record.changes import Change, ZoneEditor, options_without_alias
+from cli.record.glue import Glue
+from cli.record.store import Record
+from cli.zone.importer import ZoneImport
+from cli.zone.sources import SkippedRecordSet, SkipReason
+from controllers.providers.hosted.parameters import ZoneHeader
+from kube.objects import ObjectKey
+from zonemodel.records.rdata import canonical_rdata
+
+
+@dataclass(slots=True)
+class RecordsPlan:
+    """The changes to the RecordSets of a zone.
+
+    Attributes:
+        unchanged: The importing namespace's RecordSets that already are equal to the source.
+        skipped: The source's record sets that cannot be written.
+        extra: The RecordSets that are not in the source, and that pruning would delete.
+    """
+
+    changes: list[Change] = field(default_factory=list)
+    unchanged: list[Record] = field(default_factory=list)
+    skipped: list[SkippedRecordSet] = field(default_factory=list)
+    extra: list[Record] = field(default_factory=list)
+
+
+def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> RecordsPlan:
+    """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages."""
+    # What the source has but the import cannot express is still wanted, so it is never pruned.
+    wanted = {(each.name, each.type) for each in source.skipped}
+    wanted |= {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets}
+    extra = [each for each in editor.records if editor.is_own(each) and (each.name, each.type) not in wanted]
+    pruned = {each.key for each in extra} if prune else set()
+
+    plan = RecordsPlan(extra=[] if prune else extra)
+    for manifest in source.record_sets:
+        new = Record(manifest, source.domain)
+        old = editor.find_served(new.name, new.type)
+        if old and _is_equal(old, new):
+            plan.unchanged += [old] if editor.is_own(old) else []
+        elif obstacle := _find_obstacle(editor, new, pruned):
+            plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
+        else:
+            plan.changes.append(editor.put(new.name, new.type, _merge_fields(old, new)))
+    plan.changes += [editor.remove(each) for each in extra if each.key in pruned]
+    return plan
+
+
+def _is_equal(old: Record, new: Record) -> bool:
+    """Compare the records without regard to order and case, and the provider options that the source sets."""
+
+    def rdatas(record: Record) -> set[bytes]:
+        return {canonical_rdata(record.type.code, each) for each in record.rdatas}
+
+    has_options = options_without_alias(new).items() <= options_without_alias(old).items()
+    return has_options and (old.ttl, old.alias, rdatas(old)) == (new.ttl, new.alias, rdatas(new))
+
+
+def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> tuple[SkipReason, str] | None:
+    holder = editor.find(new.name, new.type)
+    if holder and not editor.is_own(holder):
+        return SkipReason.UNMANAGED, _describe_holder(holder)
+    for other in editor.excluded_by(new.name, new.type):
+        if not editor.is_own(other):
+            return SkipReason.CONFLICT, _describe_holder(other)
+        if other.key not in pruned:
+            return SkipReason.CONFLICT, f"{other} exists; delete it, or import with --prune"
+    return None
+
+
+def _describe_holder(record: Record) -> str:
+    if record.owner:
+        return f"{record} is managed by {record.owner.name}"
+    return f"{record} belongs to namespace {record.key.namespace}"
+
+
+def _merge_fields(old: Record | None, new: Record) -> dict[str, object]:
+    """Return the spec fields to write. Options that a zone file cannot express, such as proxying, are kept."""
+    spec = new.manifest["spec"]
+    options = options_without_alias(old)
+    if new.ttl:
+        options.pop("ttl", None)  # Cloudflare's automatic TTL, which excludes a number.
+    fields = {name: value for name, value in spec.items() if name not in ("zoneRef", "provider")}
+    return fields | {"options": (options | spec.get("options", {})) or None}
+
+
+def format_header(header: ZoneHeader) -> list[str]:
+    """Return the SOA record, without its serial, and the apex NS records as lines like those of `Record`."""
+    domain, soa = header.domain_name, header.soa
+    timers = f"{soa.refresh} {soa.retry} {soa.expire} {soa.minimum}"
+    ns_ttl_s = soa.ttl if soa.ns_ttl is None else soa.ns_ttl
+    servers = sorted(f"{domain} {ns_ttl_s} NS {each.name}." for each in header.name_servers)
+    return [f"{domain} {soa.ttl} SOA {soa.mname}. {soa.rname}. SERIAL {timers}", *servers]
+
+
+def format_glue(glue: Glue, records: Sequence[Record]) -> Iterator[str]:
+    """Yield the lines of the glue that none of `records` replaces."""
+    replaced = {(each.name, each.type) for each in records}
+    for key, record in glue.items():
+        if key not in replaced:
+            yield from record.format_lines()

@@ -1,0 +1,97 @@
+"""Tests for `dns-api zone import --apply`, and for plans that involve a name server's address."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.cli.command import Cli, Result
+from tests.cli.conftest import Up
+from tests.cli.manifest import record_set, to_yaml, zone_class
+from tests.cli.test_record import resolve
+
+Import = Callable[..., Result]
+
+
+@pytest.fixture
+def run_import(cli: Cli, domain: str, tmp_path: Path) -> Import:
+    def run(records: str, *flags: str, serial: int = 1, server: str = "ns.example.net.") -> Result:
+        head = f"$ORIGIN {domain}.\n$TTL 300\n@ SOA {server} admin {serial} 7200 900 86400 60\n@ NS {server}\n"
+        (tmp_path / "zone").write_text(head + records.replace(", ", "\n") + "\n")
+        return cli.run("zone", "import", str(tmp_path / "zone"), "--apply", "--timeout=60s", *flags)
+
+    return run
+
+
+def diff(output: str, domain: str) -> list[str]:
+    lines = (each.strip().replace(f".{domain}", "") for each in output.splitlines())
+    return [each for each in lines if each.startswith(("+", "-"))]
+
+
+def test_repeated_import_converges(cli: Cli, up: Up, domain: str, run_import: Import) -> None:
+    assert run_import("www A 192.0.2.1, old A 192.0.2.9, mail TXT x").code == 0
+    assert resolve(up, domain, "NS") == ["300 ns.example.net."]
+    assert "the new ZoneClass" in cli.ok("zone", "create", f"other-{domain}", "--dry-run")
+
+    source = "www A 192.0.2.2, mail CNAME www, old 0 A 192.0.2.9"  # A TTL of 0 is skipped, but is no reason to prune.
+    assert run_import(source, "--strict").code == 3
+    assert diff(run_import(source, "--dry-run").stdout, domain) == ["- www 300 A 192.0.2.1", "+ www 300 A 192.0.2.2"]
+    assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.1"]
+    second = run_import(source, serial=3_000_000_000)
+    assert (second.code, "--prune" in second.stderr) == (3, True), second
+    assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.2"]
+    assert int(resolve(up, domain, "SOA")[0].split()[3]) > 3_000_000_000
+
+    assert diff(run_import(source, "--prune").stdout, domain) == ['- mail 300 TXT "x"', "+ mail 300 CNAME www."]
+    assert resolve(up, f"old.{domain}", "A") == ["300 192.0.2.9"]
+
+    assert "add --with-zone-class" in run_import("", server="new.example.net.").stderr
+    assert resolve(up, domain, "NS") == ["300 ns.example.net."]
+    assert (
+        f"+ {domain} 300 NS new.example.net." in run_import("", "--with-zone-class", server="new.example.net.").stdout
+    )
+    assert resolve(up, domain, "NS") == ["300 new.example.net."]
+
+
+def test_nothing_is_written_if_the_import_cannot_succeed(cli: Cli, run_import: Import) -> None:
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone_class("shared")))
+    for flags, message in (
+        (["--zone-class=missing"], "does not exist"),
+        (["--provider=route53.dns.appthrust.io/v1alpha1"], "no ZoneClass of route53"),
+        (["--with-zone-class", "--zone-class=shared"], "already exists"),
+    ):
+        result = run_import("www A 192.0.2.1", *flags)
+        assert (result.code, message in result.stderr, "imported" in result.stderr) == (1, True, False), result
+    assert cli.object("zones,recordsets")["items"] == []
+
+
+def test_import_leaves_what_others_manage(cli: Cli, up: Up, served_zone: str, run_import: Import) -> None:
+    flux = {"kustomize.toolkit.fluxcd.io/name": "dns"}
+    cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("git", labels=flux), record_set("kept", labels=flux)))
+    cli.ok("wait", "recordsets")
+    result = run_import("git A 192.0.2.7, new A 192.0.2.8", "--prune")
+    assert (result.code, diff(result.stdout, served_zone)) == (3, ["+ new 300 A 192.0.2.8"]), result
+    assert "managed by Flux" in result.stderr
+    assert resolve(up, f"git.{served_zone}", "A") == resolve(up, f"kept.{served_zone}", "A") == ["60 192.0.2.1"]
+    cli.ok("zone", "create", f"other-{served_zone}")
+    assert "is also used by" in run_import("", "--with-zone-class").stderr
+
+
+def test_plans_show_the_address_of_a_name_server(cli: Cli, up: Up, domain: str) -> None:
+    name, glue = f"ns1.{domain}", "ns1 3600 A 192.0.2.53"
+    cli.ok("zone", "create", domain, "--name-server", f"{name}=192.0.2.53")
+    manifest = record_set("ns1")
+    manifest["spec"]["zoneRef"]["name"] = domain
+    assert f"replaces {name} 3600 A 192.0.2.53" in cli.run("plan", "-f", "-", stdin=to_yaml(manifest)).stdout
+    assert "is a name server" in cli.fails("record", "set", name, "CNAME", "other.example")
+    assert "managed by ZoneClass" in cli.fails("record", "delete", name, "A")
+    assert diff(cli.ok("record", "set", name, "A", "192.0.2.1", "--dry-run"), domain) == [
+        f"- {glue}",
+        "+ ns1 3600 A 192.0.2.1",
+    ]
+    assert diff(cli.ok("record", "add", name, "A", "192.0.2.1"), domain) == ["+ ns1 3600 A 192.0.2.1"]
+    assert resolve(up, name, "A") == ["3600 192.0.2.1", "3600 192.0.2.53"]
+    assert diff(cli.ok("zone", "rollback", domain, "--dry-run"), domain) == ["- ns1 3600 A 192.0.2.1"]
+    assert diff(cli.ok("record", "delete", name, "A"), domain) == ["- ns1 3600 A 192.0.2.1"]
