@@ -33,10 +33,7 @@ class RecordsPlan:
 
 def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> RecordsPlan:
     """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages."""
-    # What the source has but the import cannot express is still wanted, so it is never pruned.
-    wanted = {(each.name, each.type) for each in source.skipped}
-    wanted |= {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets}
-    extra = [each for each in editor.records if editor.is_own(each) and (each.name, each.type) not in wanted]
+    extra = _find_extra(source, editor)
     pruned = {each.key for each in extra} if prune else set()
 
     plan = RecordsPlan(extra=[] if prune else extra)
@@ -44,13 +41,24 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Reco
         new = Record(manifest, source.domain)
         old = editor.find_served(new.name, new.type)
         if old and _is_equal(old, new):
-            plan.unchanged += [old] if editor.is_own(old) else []
+            if editor.is_own(old):
+                plan.unchanged.append(old)
         elif obstacle := _find_obstacle(editor, new, pruned):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
             plan.changes.append(editor.put(new.name, new.type, _merge_fields(old, new)))
     plan.changes += [editor.remove(each) for each in extra if each.key in pruned]
     return plan
+
+
+def _find_extra(source: ZoneImport, editor: ZoneEditor) -> list[Record]:
+    wanted = {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets}
+    # What the source has but the import cannot express is still wanted, so it is never pruned.
+    wanted |= {(each.name, each.type) for each in source.skipped}
+    # An unreadable line may not even give its type.
+    unreadable = {each.name for each in source.skipped if each.reason is SkipReason.UNREADABLE}
+    own = filter(editor.is_own, editor.records)
+    return [each for each in own if (each.name, each.type) not in wanted and each.name not in unreadable]
 
 
 def _is_equal(old: Record, new: Record) -> bool:
