@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
+from cli.api.connection import CommandError
 from cli.record.changes import Change, ZoneEditor, options_without_alias
 from cli.record.glue import Glue
 from cli.record.store import Record
 from cli.zone.importer import ZoneImport
-from cli.zone.sources import SkippedRecordSet, SkipReason
+from cli.zone.sources import UNKNOWN_NAME, SkippedRecordSet, SkipReason
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.objects import ObjectKey
 from zonemodel.records.rdata import canonical_rdata
@@ -33,6 +34,8 @@ class RecordsPlan:
 
 def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> RecordsPlan:
     """Plan an import. It changes only the RecordSets of the editor's namespace that nothing else manages."""
+    if prune and any(each.name == UNKNOWN_NAME for each in source.skipped):
+        raise CommandError("cannot prune, because some names in the source are unreadable; fix them, or omit --prune")
     extra = _find_extra(source, editor)
     pruned = {each.key for each in extra} if prune else set()
 

@@ -35,6 +35,10 @@ _CLOUDFLARE_AUTO_TTL_S: Final = 300
 _OCTODNS_TTL_S: Final = 3600
 
 
+UNKNOWN_NAME: Final = "(no name)"
+"""The name of a skipped record whose owner name is unreadable."""
+
+
 class SkipReason(StrEnum):
     TYPE = "unsupported record type"
     UNREADABLE = "unreadable record"
@@ -85,7 +89,7 @@ class SourceZone:
     def from_zone(cls, zone: ZoneData, unparsed: Iterable[UnparsedRecord] = ()) -> SourceZone:
         source = cls(zone.origin, list(zone.rrsets), list(zone.warnings))
         for record in unparsed:
-            with source.skip_on_error(source.relative(record.owner) if record.owner else "(no name)", record.type):
+            with source.skip_on_error(source.relative(record.owner) if record.owner else UNKNOWN_NAME, record.type):
                 is_alias = record.type in ("ALIAS", "ANAME") and len(record.fields) == 1
                 if not is_alias or not record.owner or not is_within(record.owner, source.origin):
                     raise record.error

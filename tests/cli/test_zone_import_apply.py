@@ -47,6 +47,8 @@ def test_repeated_import_converges(cli: Cli, up: Up, domain: str, run_import: Im
     assert diff(run_import(source, "--prune").stdout, domain) == ['- mail 300 TXT "x"', "+ mail 300 CNAME www."]
     assert resolve(up, f"old.{domain}", "A") == ["300 192.0.2.9"]
 
+    assert "cannot prune" in run_import("o..ld A 192.0.2.9", "--prune").stderr
+
     assert "add --with-zone-class" in run_import("", server="new.example.net.").stderr
     assert resolve(up, domain, "NS") == ["300 ns.example.net."]
     assert (
