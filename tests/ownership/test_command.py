@@ -182,7 +182,7 @@ def test_show_escapes_terminal_control_characters(published: Path) -> None:
     asyncio.run(Publisher(open_zone_file(published), TEST).add([hostile]))
     shown = CLI.ok(*at(published, "show", "--claims"))
     assert "\x1b" not in shown
-    assert "\\x1b[2J\\nprod 1" in shown
+    assert "\\u001b[2J\\nprod 1" in shown
 
 
 def test_restore_writes_only_without_dry_run(published: Path) -> None:
