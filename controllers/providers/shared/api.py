@@ -10,6 +10,7 @@ from pydantic import ConfigDict, Field
 
 from controllers.api.condition import Condition, Conditions, ConditionStatus, find_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
+from controllers.api.provider import ValidationRule
 from controllers.api.zone_class import ZoneClass
 from kube.objects import ObjectKey
 from zonemodel.model import Model
@@ -81,10 +82,28 @@ class CreationPolicy(StrEnum):
 
 
 class DeletionPolicy(StrEnum):
-    """Whether the provider's zone is deleted or retained when its Zone is deleted."""
+    """Whether a zone or records at the provider are deleted or retained when their resource is deleted."""
 
     DELETE = "Delete"
     RETAIN = "Retain"
+
+
+RecordDeletionPolicy = Annotated[
+    DeletionPolicy,
+    Field(
+        description=(
+            "Whether to Delete (the default) or Retain the records of a RecordSet that is deleted. "
+            "With Retain, records are only created, updated and replaced."
+        )
+    ),
+]
+RECORD_DELETION_ERROR: Final = "spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete"
+RECORD_DELETION_RULE: Final = ValidationRule(
+    rule="!has(self.spec.parameters) || self.spec.parameters.?recordDeletionPolicy.orValue('') != 'Retain'"
+    " || self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete'",
+    message=RECORD_DELETION_ERROR,
+)
+"""The admission rule for providers that have both deletion policies. Deleting a zone would delete its retained records."""
 
 
 def is_ready(identity: ApiObject[SpecT, IdentityStatusT]) -> bool:

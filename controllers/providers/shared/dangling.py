@@ -5,8 +5,8 @@ Only targets inside the zone are checked. The manager's resolver may not see oth
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Final
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final, NamedTuple
 
 from controllers.api.condition import Reason, condition_false
 from controllers.api.zone_unit import UnitRecordSet
@@ -20,35 +20,54 @@ DANGLING_TARGET: Final = (
 )
 DANGLING: Final = condition_false(Reason.PROVIDER_INVALID_REQUEST, f"spec.{DANGLING_TARGET}.")
 
-PublishedRecord = tuple[str | None, str, str | None]
-"""A relative name (None if outside the zone), a type, and the target if it is a CNAME with one known target."""
+_Targets = dict[tuple[str, str], str | None]
+"""The record sets of a zone by relative name and type, each with its target if it is a CNAME."""
+
+
+class PublishedRecord(NamedTuple):
+    """A record's relative name (None if outside the zone), its type, and its target if it is a CNAME with one known target."""
+
+    name: str | None
+    type: str
+    target: str | None
 
 
 def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedRecord], domain: Fqdn) -> set[ObjectKey]:
-    """Return the keys of such CNAMEs. `published` is read only if there is a candidate."""
+    """Return the keys of the CNAME items that would stop a name from resolving once `items` are applied.
+
+    `published` is read only if some CNAME replaces records, which is rare.
+    """
     deleted = {(item.name, item.type) for item in items if item.deletion_requested}
-    vacated = {name for name, _ in deleted}
-    active = [item for item in items if item.allowed and not item.deletion_requested] if deleted else []
-    candidates = [
-        item for item in active if item.name in vacated and item.cname and relative_to(Fqdn(item.cname.target), domain)
-    ]
+    written = [item for item in items if item.allowed and not item.deletion_requested]
+    vacated_names = {name for name, _ in deleted}
+    candidates = [item for item in written if item.name in vacated_names and _points_into_zone(item, domain)]
     if not candidates:
         return set()
-    old = {(name, kind): target for name, kind, target in published if name is not None}
-    new = {key: target for key, target in old.items() if key not in deleted}
-    new |= {(item.name, item.type): item.cname.target if item.cname else None for item in active}
-    before, after, all_types = _Zone(old, domain), _Zone(new, domain), {kind for _, kind in (*old, *new)}
+
+    old: _Targets = {(name, kind): target for name, kind, target in published if name is not None}
+    new: _Targets = {key: target for key, target in old.items() if key not in deleted}
+    for item in written:
+        new[item.name, item.type] = item.cname.target if item.cname else None
+    before, after = _Zone(old, domain), _Zone(new, domain)
+    all_types = {kind for _, kind in (*old, *new)}
+
     dangling = set()
     for item in candidates:
-        name, key = item.name, (item.name, item.type)
-        types = ADDRESS_TYPES if before.has(name, *ADDRESS_TYPES) else all_types
-        if old.get(key) != new[key] and before.resolves(name, types) and not after.resolves(name, types):
+        if old.get((item.name, item.type)) == new[item.name, item.type]:
+            continue  # the same CNAME only moves to another RecordSet
+        # A name that has addresses must keep leading to addresses. Any other name must lead to some records.
+        types = ADDRESS_TYPES if before.has(item.name, *ADDRESS_TYPES) else all_types
+        if before.resolves(item.name, types) and not after.resolves(item.name, types):
             dangling.add(item.key)
     return dangling
 
 
+def _points_into_zone(item: UnitRecordSet, domain: Fqdn) -> bool:
+    return item.cname is not None and relative_to(Fqdn(item.cname.target), domain) is not None
+
+
 class _Zone:
-    def __init__(self, targets: Mapping[tuple[str, str], str | None], domain: Fqdn) -> None:
+    def __init__(self, targets: _Targets, domain: Fqdn) -> None:
         self._targets = targets
         self._domain = domain
         self._tree = NameTree.from_owners(name for name, _ in targets)
@@ -71,5 +90,9 @@ class _Zone:
         return True
 
     def _is_redirected(self, name: str) -> bool:
-        above = (self.has(each, RecordType.NS, RecordType.DNAME) for each in ancestors(name))
-        return name != APEX and (self.has(name, RecordType.NS) or self.has(APEX, RecordType.DNAME) or any(above))
+        """Return whether a delegation or DNAME sends queries for the name out of this zone's records."""
+        if name == APEX:
+            return False
+        if self.has(name, RecordType.NS) or self.has(APEX, RecordType.DNAME):
+            return True
+        return any(self.has(each, RecordType.NS, RecordType.DNAME) for each in ancestors(name))

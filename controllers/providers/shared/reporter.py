@@ -28,7 +28,7 @@ from controllers.api.group import PROVIDER_FINALIZER, PROVIDER_FINALIZERS, ZONE_
 from controllers.api.meta import ApiObject
 from controllers.api.patch import PatchOperation, resource_version_precondition
 from controllers.api.zone_class import ZoneClassStatus
-from controllers.api.zone_unit import UnitProviderStatus, ZoneUnit, ZoneUnitStatus
+from controllers.api.zone_unit import PrivateProviderData, UnitProviderStatus, UnitZoneStatus, ZoneUnit, ZoneUnitStatus
 from controllers.providers.shared.api import IdentityStatus
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.status import (
@@ -158,14 +158,24 @@ class StatusReporter:
             and not self._finalizers.latest(part.key, part.meta, PROVIDER_FINALIZER in part.meta.finalizers)
         ]
 
-    def save_state(self, main: ZoneUnit, unit_state: ProviderFields) -> list[PatchSequence]:
-        """Return the patch that sets `status.provider.state`, to record an intent before a non-idempotent request.
+    def save_state(
+        self,
+        main: ZoneUnit,
+        unit_state: ProviderFields,
+        zone: PrivateProviderData | None = None,
+        *,
+        is_intent: bool = True,
+    ) -> list[PatchSequence]:
+        """Return the patch that sets `status.provider.state` and, if `zone` is given, `status.zone.provider`.
 
-        It fails with Conflict if the ZoneUnit has changed, so it never overwrites another manager's intent.
+        An intent precedes a non-idempotent request. Its patch fails with Conflict if the ZoneUnit has changed, so it
+        never overwrites another manager's intent.
         """
         old = self.get_status(main)
         new = old.model_copy(update={"provider": UnitProviderStatus(state=dict(unit_state)) if unit_state else None})
-        return [self._patch_status(main, old, new, is_intent=True)]
+        if zone is not None:
+            new = new.model_copy(update={"zone": (old.zone or UnitZoneStatus()).model_copy(update={"provider": zone})})
+        return [self._patch_status(main, old, new, is_intent=is_intent)]
 
     def report(
         self,

@@ -1,0 +1,20 @@
+"""The lifecycle of zones and records at a DNS service that has an API.
+
+A provider describes its service with an `ApiProvider` (see `protocol.py`), and its ZoneUnit controller calls
+`Lifecycle.reconcile`. The controller registers the watches and sends the patches; this package decides what they are.
+
+One reconcile runs through these modules:
+
+| Module | Step |
+|---|---|
+| `reconciler` | Skip an unchanged zone, and back off after a failure. |
+| `access` | Resolve the ZoneClass and identity. |
+| `steps` | Choose between syncing, only deleting and waiting. |
+| `zone` | Create, adopt or delete the zone. |
+| `record_set` | List the records, then use the next four modules. |
+| `plan` | Compute each RecordSet's change. |
+| `ownership` | Check the changes against the zone's ownership records, and publish those first. |
+| `backoff` | Hold back changes that were recently rejected. |
+| `batch` | Send the changes, and isolate those that are rejected. |
+| `store` | Write the results to the ZoneUnit's status. |
+"""

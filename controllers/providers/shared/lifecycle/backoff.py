@@ -1,0 +1,99 @@
+"""Exponential backoff for changes that failed on their own, which would otherwise exhaust the account's rate limit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.condition import ConditionResult
+from controllers.providers.shared.lifecycle.errors import Rejection
+from controllers.providers.shared.lifecycle.model import Change, Listing
+from controllers.providers.shared.lifecycle.plan import Plan
+from controllers.providers.shared.lifecycle.protocol import ApiProvider
+from kube.objects import ObjectKey
+
+MAX_BACKOFF_FACTOR: Final = 12
+"""Cap on the retry delay, as a multiple of `Intervals.rejection_retry_s`."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Surroundings:
+    """What else can cause a rejection: the other types at the name and, for a quota, the zone's number of records."""
+
+    neighbors: frozenset[str]
+    zone_size: int | None
+
+
+@dataclass(frozen=True, slots=True)
+class _Failure:
+    """A change that failed `count` times in a row. `retry_at` is in monotonic seconds."""
+
+    change: Change
+    kind: Rejection
+    condition: ConditionResult
+    surroundings: _Surroundings
+    count: int
+    retry_at: float
+
+
+class ChangeBackoff:
+    """The failed changes of one zone. One is retried early if its cause may be gone."""
+
+    def __init__(self, provider: ApiProvider, clock: Callable[[], float]) -> None:
+        self._provider = provider
+        self._clock = clock
+        self._failures: dict[ObjectKey, _Failure] = {}
+        self._waiting: set[ObjectKey] = set()
+
+    def hold_back(self, plans: Sequence[Plan], listing: Listing) -> list[Plan]:
+        """Block the plans whose change must not be retried yet, and forget the changes that are no longer planned."""
+        changes = {plan.key: plan.change for plan in plans}
+        self._failures = {key: each for key, each in self._failures.items() if changes.get(key) == each.change}
+        self._waiting = {key for key, each in self._failures.items() if self._must_wait(each, listing)}
+        return [plan.block(self._failures[plan.key].condition) if plan.key in self._waiting else plan for plan in plans]
+
+    def has_failed(self, key: ObjectKey) -> bool:
+        return key in self._failures
+
+    def record(self, change: Change, kind: Rejection, condition: ConditionResult, listing: Listing) -> None:
+        """Delay the next attempt of a change, and report `condition` until then."""
+        key = change.item.key
+        previous = self._failures.get(key)
+        count = previous.count + 1 if previous is not None else 1
+        retry_at = self._clock() + self._delay_s(kind, count)
+        surroundings = self._surroundings(change, kind, listing)
+        self._failures[key] = _Failure(change, kind, condition, surroundings, count, retry_at)
+        self._waiting.add(key)
+
+    def forget(self, key: ObjectKey) -> None:
+        self._failures.pop(key, None)
+
+    def retry_now(self) -> None:
+        """Allow one immediate retry of every change. The delay keeps growing if it fails again."""
+        self._failures = {key: replace(each, retry_at=self._clock()) for key, each in self._failures.items()}
+
+    def next_retry_s(self) -> float | None:
+        """Return the time until the first waiting change is due. It is negative if that time has passed."""
+        if not self._waiting:
+            return None
+        return min(self._failures[key].retry_at for key in self._waiting) - self._clock()
+
+    def _delay_s(self, kind: Rejection, count: int) -> float:
+        intervals = self._provider.intervals
+        if kind is Rejection.STALE and count == 1:
+            return intervals.retry_s  # the next listing usually shows what changed
+        factor = min(1 << min(count - 1, MAX_BACKOFF_FACTOR), MAX_BACKOFF_FACTOR)
+        return factor * intervals.rejection_retry_s
+
+    def _must_wait(self, failure: _Failure, listing: Listing) -> bool:
+        if failure.retry_at <= self._clock():
+            return False
+        return failure.surroundings == self._surroundings(failure.change, failure.kind, listing)
+
+    def _surroundings(self, change: Change, kind: Rejection, listing: Listing) -> _Surroundings:
+        neighbors = set[str]()
+        for record in listing.at_name(change.item.name):
+            if record.type != change.item.source.type:
+                neighbors.update((record.id, *self._provider.codec.fingerprints(record)))
+        return _Surroundings(frozenset(neighbors), len(listing.records) if kind is Rejection.QUOTA else None)

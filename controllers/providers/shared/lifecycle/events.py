@@ -1,0 +1,28 @@
+"""Kubernetes Events about a Zone and its RecordSets. They omit UIDs because providers do not read those objects."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from controllers.api.group import RECORD_SETS, ZONES
+from controllers.runtime.recorder import EventRecorder, EventType
+from kube.objects import ObjectKey, ObjectReference
+
+ADOPTED: Final = "ExternalResourceAdopted"
+DELETED: Final = "ExternalResourceDeleted"
+RETAINED: Final = "ExternalResourceRetained"
+
+
+class ZoneEvents:
+    """An emitter of Events for one Zone. Tenants read them, so messages must not contain account details."""
+
+    def __init__(self, recorder: EventRecorder, zone: ObjectKey) -> None:
+        self._recorder = recorder
+        self._zone = ObjectReference.from_key(ZONES, zone)
+
+    def on_zone(self, reason: str, message: str, kind: EventType = EventType.NORMAL) -> None:
+        self._recorder.event(self._zone, kind, reason, message)
+
+    def on_record_set(self, record_set: ObjectKey, reason: str, message: str) -> None:
+        regarding = ObjectReference.from_key(RECORD_SETS, record_set)
+        self._recorder.event(regarding, EventType.NORMAL, reason, message, self._zone)

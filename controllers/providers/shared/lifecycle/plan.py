@@ -1,0 +1,333 @@
+"""Planning of record changes from the desired and listed records, without I/O.
+
+A RecordSet owns a record if its ID is in the RecordSet's state, if it matches a saved intent, or if it is adopted. Other
+records are foreign. They are never changed, and cause a conflict instead.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import Final
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.replacement import Replacement, find_replacements, replacement_blocked
+from controllers.providers.shared.dangling import DANGLING, PublishedRecord, find_dangling
+from controllers.providers.shared.lifecycle.model import (
+    Adoption,
+    BatchSize,
+    Change,
+    Item,
+    Listing,
+    RemoteRecord,
+    RemoteZone,
+)
+from controllers.providers.shared.lifecycle.protocol import ApiProvider
+from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
+from controllers.providers.shared.status import invalid_item_result
+from kube.objects import ObjectKey
+from zonemodel.name import Fqdn, relative_to
+from zonemodel.records import RecordType
+
+MAX_CLOCK_SKEW: Final = timedelta(seconds=5)
+"""The tolerance when two times from the service are compared."""
+
+NOT_ALLOWED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "The Zone no longer allows this RecordSet. Its records are left unchanged."
+)
+DUPLICATE: Final = condition_false(
+    Reason.PROVIDER_CONFLICT, "Another RecordSet of the Zone has the same name and type."
+)
+UNVERIFIED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "The records are no longer listed; waiting to verify their deletion."
+)
+MAY_STILL_BE_CREATED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Waiting because an earlier request with an unknown outcome may still create records."
+)
+NOTHING_TO_ADOPT: Final = condition_false(
+    Reason.EXTERNAL_RESOURCE_NOT_FOUND, "The zone has no records of this name and type to adopt."
+)
+ADOPTION_DIFFERS: Final = condition_false(
+    Reason.EXTERNAL_RESOURCE_MISMATCH,
+    "Cannot adopt the existing records because their TTL, values or settings differ from the RecordSet.",
+)
+
+States = Mapping[ObjectKey, RecordSetState]
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """The plan for one RecordSet. With neither a `change` nor a `blocked` condition, it has nothing left to do.
+
+    Attributes:
+        state: The state to save unless the plan is carried out.
+        owned: The existing records that are the RecordSet's if the plan is carried out.
+        foreign: Other records with its name and type, if they cause a conflict or outlast its deletion.
+        adopts: `owned` was foreign until now.
+        awaits_creation: An earlier request with an unknown outcome may still create records.
+        is_atomic: The change is part of a replacement, which is sent in one batch.
+        replaced_by: For the old side of such a replacement, a RecordSet of the new side.
+    """
+
+    item: Item
+    state: RecordSetState
+    owned: Sequence[RemoteRecord] = ()
+    change: Change | None = None
+    blocked: ConditionResult | None = None
+    foreign: Sequence[RemoteRecord] = ()
+    adopts: bool = False
+    awaits_creation: bool = False
+    is_atomic: bool = False
+    replaced_by: ObjectKey | None = None
+
+    @property
+    def key(self) -> ObjectKey:
+        return self.item.key
+
+    @property
+    def is_done(self) -> bool:
+        return self.change is None and self.blocked is None
+
+    @property
+    def is_deleted(self) -> bool:
+        return self.is_done and self.item.deleting
+
+    @property
+    def owned_ids(self) -> tuple[str, ...]:
+        return tuple(record.id for record in self.owned)
+
+    def block(self, condition: ConditionResult) -> Plan:
+        """Return a plan that changes and adopts nothing."""
+        return replace(self, change=None, adopts=False, blocked=condition)
+
+
+def add_ids(state: RecordSetState, ids: Iterable[str]) -> RecordSetState:
+    return replace(state, ids=tuple(sorted({*state.ids, *ids})))
+
+
+@dataclass(frozen=True, slots=True)
+class Planner:
+    """The planning rules for one listing of a zone."""
+
+    provider: ApiProvider
+    zone: RemoteZone
+    domain: Fqdn
+    listing: Listing
+
+    def plan(self, items: Sequence[Item], states: States) -> list[Plan]:
+        """Return a plan for each item, in order."""
+        items_by_key = {item.key: item for item in items}
+        replacement_plans: dict[ObjectKey, Plan] = {}
+        for replacement in self._find_replacements(items):
+            replacement_plans |= self._plan_replacement(replacement, items_by_key, states)
+        plans = []
+        in_use = set()
+        for item in items:
+            plan = replacement_plans.get(item.key) or self._plan_item(item, states[item.key], self.listing)
+            if not item.deleting:
+                if item.name_and_type in in_use:
+                    plan = replace(plan.block(DUPLICATE), foreign=())
+                in_use.add(item.name_and_type)
+            plans.append(plan)
+        return plans
+
+    def block_unsafe(self, plans: Sequence[Plan]) -> list[Plan]:
+        """Block the changes that the service would reject, or that would break a name that resolves."""
+        checked = [plan.block(self._too_large()) if self._exceeds_limit([plan]) else plan for plan in plans]
+        if self.provider.checks_type_conflicts:
+            checked = self._block_type_conflicts(checked)
+        changing = [plan.item.source for plan in checked if plan.change is not None]
+        dangling = find_dangling(changing, map(self._published, self.listing.records), self.domain)
+        return [plan.block(DANGLING) if plan.key in dangling else plan for plan in checked]
+
+    def couple_replacements(self, plans: Sequence[Plan]) -> list[Plan]:
+        """Make each replacement all or nothing: mark its changes as atomic, or cancel them if a member is blocked."""
+        plans_by_key = {plan.key: plan for plan in plans}
+        for replacement in self._find_replacements(plan.item for plan in plans if not plan.is_deleted):
+            members = [plans_by_key[key] for key in replacement.members]
+            obstacle = self._replacement_obstacle(members)
+            for plan in members:
+                if plan.change is None:
+                    continue
+                if obstacle is not None:
+                    plans_by_key[plan.key] = plan.block(obstacle)
+                else:
+                    replaced_by = replacement.new[0] if plan.item.deleting else None
+                    plans_by_key[plan.key] = replace(plan, is_atomic=True, replaced_by=replaced_by)
+        return list(plans_by_key.values())
+
+    def _find_replacements(self, items: Iterable[Item]) -> list[Replacement]:
+        return find_replacements((item.source for item in items), self.provider.codec.types_conflict)
+
+    def _replacement_obstacle(self, members: Sequence[Plan]) -> ConditionResult | None:
+        for plan in members:
+            if plan.blocked is not None:
+                return replacement_blocked(plan.key)
+        return self._too_large() if self._exceeds_limit(members) else None
+
+    def _plan_replacement(
+        self, replacement: Replacement, items: Mapping[ObjectKey, Item], states: States
+    ) -> dict[ObjectKey, Plan]:
+        """Plan the members of a replacement. They can have equal records, so each sees only those left to it."""
+        plans = {}
+        already_replaced = [record_id for key in replacement.new for record_id in states[key].ids]
+        remaining = self.listing
+        for key in replacement.old:
+            plans[key] = self._plan_item(items[key], states[key], remaining.without(already_replaced))
+            remaining = remaining.without(plans[key].owned_ids)
+        replaces_records = any(plan.change is not None for plan in plans.values())
+        for key in replacement.new:
+            plans[key] = self._plan_item(items[key], states[key], remaining, replaces_records=replaces_records)
+        return plans
+
+    def _plan_item(self, item: Item, saved: RecordSetState, listing: Listing, *, replaces_records: bool = False) -> Plan:
+        if saved.zone_id not in (None, self.zone.id):
+            saved = RecordSetState()  # the zone was recreated
+        owned = self._find_owned(item, saved, listing)
+        awaits_creation = self._may_still_create(saved.intent)
+        # Records that the intent matched are now owned by ID, so it is needed only if more may follow.
+        state = RecordSetState(self.zone.id, saved.ids, saved.intent if awaits_creation else None)
+        plan = Plan(item, add_ids(state, (record.id for record in owned)), owned, awaits_creation=awaits_creation)
+        foreign = [record for record in listing.matching(item) if record.id not in plan.state.ids]
+
+        if item.deleting:
+            return self._plan_deletion(plan, foreign, listing)
+        if not item.source.allowed:
+            return plan.block(NOT_ALLOWED)
+        if item.error:
+            return plan.block(invalid_item_result(item.error).programmed)
+        if foreign:
+            return self._plan_conflict(plan, foreign, listing)
+        # `spec.adoption` describes how a RecordSet began. It does not stop one from creating records later.
+        is_new = not saved.may_own_records and not replaces_records
+        if is_new and item.adoption is not None and not item.adoption.may_update:
+            return self._plan_adoption(plan, item.adoption, listing)
+        change = self.provider.codec.diff(item, owned)
+        if change is not None and change.created:
+            # A listing may have missed the records of an earlier attempt, so keep recognizing them.
+            plan = replace(plan, state=replace(plan.state, intent=saved.intent))
+        return plan if change is None else replace(plan, change=change)
+
+    def _plan_deletion(self, plan: Plan, foreign: Sequence[RemoteRecord], listing: Listing) -> Plan:
+        item = plan.item
+        if not listing.unverified_ids.isdisjoint(plan.state.ids):
+            return plan.block(UNVERIFIED)
+        owned = plan.owned
+        if not plan.state.ids and item.adopted_ids and not item.error:
+            # IDs in the spec identify records as well as IDs in the status, provided that they could be adopted.
+            owned = self._plan_adoption(plan, Adoption(item.adopted_ids), listing).owned
+        if owned:
+            return replace(plan, owned=owned, change=self.provider.codec.delete(item, owned))
+        if plan.awaits_creation:
+            return plan.block(MAY_STILL_BE_CREATED)
+        return replace(plan, foreign=foreign)
+
+    def _plan_conflict(self, plan: Plan, foreign: Sequence[RemoteRecord], listing: Listing) -> Plan:
+        """Plan an item whose name and type have foreign records: adopt them, or report them."""
+        item = plan.item
+        for record in foreign:
+            if (reason := self.provider.codec.unmanageable(record)) is not None:
+                return plan.block(condition_false(Reason.PROVIDER_CONFLICT, reason))
+        if item.adoption is not None and not plan.owned:
+            return self._plan_adoption(plan, item.adoption, listing)
+        message = (
+            f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
+            f"Adopt it with {self.provider.record_adoption_field}, or remove it."
+        )
+        return replace(plan.block(condition_false(Reason.PROVIDER_CONFLICT, message)), foreign=foreign)
+
+    def _plan_adoption(self, plan: Plan, adoption: Adoption, listing: Listing) -> Plan:
+        """Adopt existing records if they are the complete record set and match the item."""
+        item, codec = plan.item, self.provider.codec
+        existing = listing.matching(item)
+        records = listing.with_ids(adoption.ids) if adoption.ids else existing
+        record_ids = {record.id for record in records}
+        if missing := sorted(set(adoption.ids) - record_ids):
+            message = f"The zone has no record {missing[0]} ({len(missing)} of {len(adoption.ids)} missing)."
+            return plan.block(condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message))
+        if not records:
+            return plan.block(NOTHING_TO_ADOPT)
+        if omitted := [record for record in existing if record.id not in record_ids]:
+            message = f"{self.provider.record_adoption_field} omits {len(omitted)} record(s) with this name and type."
+            return plan.block(condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message))
+        change = codec.diff(item, records)
+        if change is None or (adoption.may_update and codec.keeps_targets(item, records)):
+            return replace(plan, owned=records, change=change, adopts=True)
+        return plan.block(ADOPTION_DIFFERS)
+
+    def _find_owned(self, item: Item, state: RecordSetState, listing: Listing) -> list[RemoteRecord]:
+        owned = listing.with_ids(state.ids)
+        if state.intent is not None:
+            others = [record for record in listing.matching(item) if record.id not in state.ids]
+            owned += self._match_intent(state.intent, others)
+        return sorted(owned, key=lambda record: record.id)
+
+    def _match_intent(self, intent: Intent, records: Iterable[RemoteRecord]) -> list[RemoteRecord]:
+        """Return the records that the intended request created. Each fingerprint accounts for one record."""
+        unmatched = Counter(intent.fingerprints)
+        matched = []
+        for record in records:
+            if self._predates(record, intent):
+                continue
+            for fingerprint in self.provider.codec.fingerprints(record):
+                if unmatched[fingerprint] > 0:
+                    unmatched[fingerprint] -= 1
+                    matched.append(record)
+                    break
+        return matched
+
+    def _predates(self, record: RemoteRecord, intent: Intent) -> bool:
+        created_at = self.provider.codec.created_at(record)
+        if created_at is None or intent.first_attempt is None:
+            return False
+        return created_at < intent.first_attempt - MAX_CLOCK_SKEW
+
+    def _may_still_create(self, intent: Intent | None) -> bool:
+        if intent is None or intent.last_attempt is None or self.listing.listed_at is None:
+            return False
+        return (self.listing.listed_at - intent.last_attempt).total_seconds() <= self.provider.intervals.grace_s
+
+    def _block_type_conflicts(self, plans: list[Plan]) -> list[Plan]:
+        """Block the plans whose records could not coexist with the other types that remain at their name."""
+        while True:
+            changes = [plan.change for plan in plans if plan.change is not None]
+            remaining = self.listing.without(record_id for change in changes for record_id in change.deleted_ids)
+            conflicts = {change.item.key: self._type_conflict(change.item, remaining) for change in changes}
+            if not any(conflicts.values()):
+                return plans
+            # A blocked plan no longer deletes its records, which may now conflict with another plan.
+            plans = [plan.block(conflict) if (conflict := conflicts.get(plan.key)) else plan for plan in plans]
+
+    def _type_conflict(self, item: Item, remaining: Listing) -> ConditionResult | None:
+        if item.deleting:
+            return None
+        own_type = item.source.type
+        other_types = {record.type for record in remaining.at_name(item.name)} - {own_type}
+        conflicting = [each for each in sorted(other_types) if self._types_conflict(own_type, each)]
+        if not conflicting:
+            return None
+        message = f"{own_type} {item.name} cannot coexist with the {', '.join(conflicting)} records at that name."
+        return condition_false(Reason.PROVIDER_CONFLICT, message)
+
+    def _types_conflict(self, own_type: RecordType, listed_type: str) -> bool:
+        try:
+            return self.provider.codec.types_conflict(own_type, RecordType(listed_type))
+        except ValueError:
+            return False  # the service decides about types that only it knows
+
+    def _exceeds_limit(self, plans: Iterable[Plan]) -> bool:
+        return not total_size(plans).fits(self.zone.limits.maximum)
+
+    def _too_large(self) -> ConditionResult:
+        message = f"The change exceeds the {self.provider.title} batch limit of {self.zone.limits.description}."
+        return condition_false(Reason.PROVIDER_INVALID_REQUEST, message)
+
+    def _published(self, record: RemoteRecord) -> PublishedRecord:
+        name = relative_to(Fqdn(record.name), self.domain)
+        return PublishedRecord(name, record.type, self.provider.codec.cname_target(record))
+
+
+def total_size(plans: Iterable[Plan]) -> BatchSize:
+    return sum((plan.change.size for plan in plans if plan.change is not None), BatchSize())

@@ -1,0 +1,270 @@
+"""One sync of a zone's records: wait for pending changes, list, plan, save intents and submit.
+
+A RecordSet is Programmed only when a listing shows its records, never because a request succeeded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from controllers.api.condition import (
+    PROGRAMMED,
+    ConditionResult,
+    ConditionStatus,
+    Reason,
+    condition_false,
+    condition_unknown,
+)
+from controllers.api.replacement import replacement_blocked
+from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
+from controllers.providers.shared.lifecycle.batch import Submission, plans_of, select_batches, submit
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
+from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED, ZoneEvents
+from controllers.providers.shared.lifecycle.model import Change, Item, Listing, Receipt, RemoteZone
+from controllers.providers.shared.lifecycle.ownership import OwnershipTracker
+from controllers.providers.shared.lifecycle.plan import UNVERIFIED, Plan, Planner, add_ids
+from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend
+from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
+from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
+from controllers.runtime.metrics import DRIFT_REPAIRS
+from kube.objects import ObjectKey
+from ownership.naming import OwnerID
+from zonemodel.name import Fqdn
+
+SENDING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The change is about to be sent.")
+SUBMITTED: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "The change was accepted; waiting for it to take effect."
+)
+NOT_VISIBLE: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "The change was accepted, but the records still differ; retrying later."
+)
+DEFERRED: Final = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for earlier changes to the zone.")
+
+
+@dataclass(frozen=True, slots=True)
+class SyncResult:
+    """The result of a sync.
+
+    Attributes:
+        results: Omits the items that were not observed because an earlier change is still propagating.
+        waits_s: The delays after which there may be more to do.
+        failure: An error that prevented some changes.
+    """
+
+    results: Results
+    waits_s: Sequence[float] = field(default_factory=tuple)
+    failure: ProviderError | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class RecordSetSyncer:
+    """The inputs of one sync.
+
+    Attributes:
+        owner: None if ownership tracking is disabled.
+        save_results: Writes results to the status before a request is sent.
+    """
+
+    provider: ApiProvider
+    backend: Backend
+    zone: RemoteZone
+    domain: Fqdn
+    owner: OwnerID | None
+    store: StatusStore
+    backoff: ChangeBackoff
+    events: ZoneEvents
+    save_results: Callable[[Results], Awaitable[None]]
+
+    async def sync(self, items: Sequence[Item], paused: ConditionResult | None = None) -> SyncResult:
+        """Send the next changes. With `paused`, only deletions proceed, and the other items are blocked by it.
+
+        Raises:
+            ProviderError: The records could not be read, and nothing was sent.
+            KubeError: The intents could not be saved, and no records were changed.
+        """
+        if pending := await self._poll_changes():
+            return self._await_changes(items, pending)
+        listing = await self._list_records(items)
+        tracker = self._create_tracker(listing)
+        plans = await self._plan(items, listing, tracker, paused)
+        self._emit_plan_events(plans)
+
+        results = {plan.key: _unsent_result(plan) for plan in plans}
+        batches = select_batches(plans, self.zone.limits, self.backoff.has_failed)
+        selected = plans_of(batches)
+        await self._save_intents(selected, results, listing)
+        submission = await submit(self.backend, self.zone, batches)
+        results |= self._record_submission(selected, submission, listing)
+
+        failure = submission.failure
+        if failure is None and tracker is not None and tracker.transient_error is not None:
+            failure = ProviderError(str(tracker.transient_error))
+        return SyncResult(results, self._waits_s(plans, submission, tracker), failure)
+
+    async def _poll_changes(self) -> tuple[str, ...]:
+        """Return the changes that are still propagating. They finish in order, so the first pending one ends the poll."""
+        pending = self.store.zone.record_changes
+        while pending and not await self.backend.is_pending(pending[0]):
+            pending = pending[1:]
+        self.store.zone = replace(self.store.zone, record_changes=pending)
+        return pending
+
+    def _await_changes(self, items: Sequence[Item], pending: Sequence[str]) -> SyncResult:
+        states = {item.key: self.store.record_sets[item.key] for item in items}
+        results = {key: Result(SUBMITTED, state) for key, state in states.items() if state.change_id in pending}
+        return SyncResult(results, [self.provider.intervals.change_poll_s])
+
+    async def _list_records(self, items: Sequence[Item]) -> Listing:
+        expected_ids = [self.store.record_sets[item.key].ids for item in items if item.deleting]
+        return await self.backend.list_records(self.zone, expected_ids)
+
+    def _create_tracker(self, listing: Listing) -> OwnershipTracker | None:
+        if self.owner is None:
+            return None
+        backend = self.backend.ownership_backend(self.zone, listing)
+        return OwnershipTracker(backend, self.owner, self.provider.codec, listing)
+
+    async def _plan(
+        self, items: Sequence[Item], listing: Listing, tracker: OwnershipTracker | None, paused: ConditionResult | None
+    ) -> list[Plan]:
+        """Plan all items, block what must not be sent, and publish the ownership entries for the rest."""
+        planner = Planner(self.provider, self.zone, self.domain, listing)
+
+        def plan_with(recovered: Mapping[ObjectKey, tuple[str, ...]]) -> list[Plan]:
+            states = dict(self.store.record_sets)
+            for key, ids in recovered.items():
+                states[key] = replace(add_ids(states[key], ids), zone_id=self.zone.id)
+            plans = planner.plan(items, states)
+            if paused is None:
+                return plans
+            return [plan if plan.item.deleting else plan.block(paused) for plan in plans]
+
+        plans = plan_with({})
+        if tracker is not None:
+            plans = await tracker.review(plans, plan_with)
+        plans = planner.block_unsafe(plans)
+        plans = self.backoff.hold_back(plans, listing)
+        plans = planner.couple_replacements(plans)
+        if tracker is None:
+            return plans
+        # A failure to publish blocks plans, and must then also block the other side of their replacements.
+        return planner.couple_replacements(await tracker.publish(plans))
+
+    def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
+        desired = {plan.item.name_and_type for plan in plans if not plan.item.deleting}
+        for plan in plans:
+            description = f"the existing {plan.item.source.type} records of {plan.item.name}"
+            if (change_id := self.store.record_sets[plan.key].change_id) is not None:
+                self.backend.on_record_change_done(plan.key, change_id)
+            if plan.adopts and plan.is_done:
+                self.events.on_record_set(plan.key, ADOPTED, f"Adopted {description}.")
+            if plan.is_deleted and plan.foreign and plan.item.name_and_type not in desired:
+                message = f"Retained {description} because dns-api did not create or adopt them."
+                self.events.on_record_set(plan.key, RETAINED, message)
+
+    async def _save_intents(self, plans: Sequence[Plan], results: Results, listing: Listing) -> None:
+        """Save what is about to be created. If the response is lost, nothing else shows who owns those records."""
+        if not any(plan.change.created for plan in plans if plan.change is not None):
+            return
+        sending = {plan.key: Result(self._sending_condition(plan.item), _sent_state(plan, listing)) for plan in plans}
+        await self.save_results(results | sending)
+
+    def _sending_condition(self, item: Item) -> ConditionResult:
+        """Keep the reason of a failed attempt during its retry, so that the condition does not flap."""
+        last = self.store.last_condition(item)
+        if last is None or last.status is ConditionStatus.TRUE:
+            return SENDING
+        return ConditionResult(last.status, Reason(last.reason), last.message)
+
+    def _record_submission(self, plans: Sequence[Plan], submission: Submission, listing: Listing) -> Results:
+        """Return the results of the changes that were sent, and remember those that are pending or must back off."""
+        change_ids = [receipt.change_id for receipt in submission.accepted.values() if receipt.change_id is not None]
+        self.store.zone = replace(self.store.zone, record_changes=tuple(dict.fromkeys(change_ids)))
+        results = {}
+        for plan in plans:
+            if plan.key in submission.accepted:
+                results[plan.key] = self._record_accepted(plan, submission.accepted[plan.key], listing)
+            elif plan.key in submission.rejected:
+                results[plan.key] = self._record_rejected(plan, submission.rejected[plan.key], listing)
+            elif submission.failure is not None and plan.key in submission.interrupted:
+                results[plan.key] = _interrupted_result(plan, submission.failure, listing)
+        return results
+
+    def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:
+        if self.store.was_programmed(plan.item):
+            DRIFT_REPAIRS.labels(self.provider.name).inc()
+        if receipt.is_proof:
+            self.backoff.forget(plan.key)
+        elif plan.replaced_by is None:
+            # If the next listing calls for the same change, the service altered or ignored it. Do not resend it at once.
+            self.backoff.record(_change_of(plan), Rejection.INVALID, NOT_VISIBLE, listing)
+        return Result(SUBMITTED, _accepted_state(plan, receipt, listing))
+
+    def _record_rejected(self, plan: Plan, rejection: ChangeRejectedError, listing: Listing) -> Result:
+        # Only the new side of a replacement backs off, so that correcting or deleting it takes effect at once.
+        if plan.replaced_by is not None:
+            return Result(replacement_blocked(plan.replaced_by), plan.state)
+        self.backoff.record(_change_of(plan), rejection.kind, rejection.condition, listing)
+        return Result(rejection.condition, plan.state)
+
+    def _waits_s(self, plans: Sequence[Plan], submission: Submission, tracker: OwnershipTracker | None) -> list[float]:
+        intervals = self.provider.intervals
+        waits_s = []
+        # An accepted change must be confirmed, and one that was not selected must be sent.
+        if any(plan.change is not None and plan.key not in submission.rejected for plan in plans):
+            waits_s.append(intervals.change_poll_s)
+        if any(plan.blocked is UNVERIFIED for plan in plans):
+            waits_s.append(intervals.change_poll_s)
+        if any(plan.awaits_creation for plan in plans):
+            waits_s.append(intervals.grace_s)
+        if (retry_s := self.backoff.next_retry_s()) is not None:
+            waits_s.append(max(retry_s, intervals.change_poll_s))
+        if tracker is not None and tracker.needs_operator:
+            waits_s.append(intervals.rejection_retry_s)
+        return waits_s
+
+
+def _change_of(plan: Plan) -> Change:
+    assert plan.change is not None, "only plans with a change are sent"
+    return plan.change
+
+
+def _unsent_result(plan: Plan) -> Result:
+    """Return the result of a plan for which nothing is sent in this sync."""
+    if plan.is_deleted:
+        return DELETED
+    if plan.is_done:
+        # IDs that are missing from a listing are kept until now, in case the listing was wrong.
+        return Result(PROGRAMMED, replace(plan.state, ids=plan.owned_ids))
+    return Result(plan.blocked or DEFERRED, plan.state)
+
+
+def _sent_state(plan: Plan, listing: Listing) -> RecordSetState:
+    """Return the state that is correct whether or not the change takes effect."""
+    state = add_ids(plan.state, plan.owned_ids)
+    created = _change_of(plan).created
+    if not created:
+        return state
+    intent = Intent(created, listing.listed_at, listing.listed_at)
+    return replace(state, intent=intent if state.intent is None else state.intent.merge(intent))
+
+
+def _accepted_state(plan: Plan, receipt: Receipt, listing: Listing) -> RecordSetState:
+    state = replace(_sent_state(plan, listing), change_id=receipt.change_id)
+    if receipt.is_proof:
+        # An ID that is derived from the name must be dropped now, or it would own a record that someone else creates there.
+        deleted_ids = set(_change_of(plan).deleted_ids)
+        state = replace(state, ids=tuple(each for each in state.ids if each not in deleted_ids))
+    if plan.key not in receipt.created_ids:
+        return state
+    state = add_ids(state, receipt.created_ids[plan.key])
+    return state if plan.awaits_creation else replace(state, intent=None)
+
+
+def _interrupted_result(plan: Plan, failure: ProviderError, listing: Listing) -> Result:
+    if not failure.outcome_unknown:
+        return Result(failure.condition, plan.state)
+    message = f"The outcome of the change is unknown: {failure.condition.message}"
+    return Result(condition_unknown(Reason.PROVIDER_UNAVAILABLE, message), _sent_state(plan, listing))

@@ -1,0 +1,156 @@
+"""What the lifecycle persists in a ZoneUnit's status, and the formats that store it.
+
+The status is the proof of ownership: a zone or record is changed only if its ID is saved here, or if it matches an
+intent that was saved before it was created.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from enum import StrEnum
+from typing import Any, Final, Protocol, TypeVar
+
+from pydantic import TypeAdapter, ValidationError
+
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.status import ProviderFields
+
+
+class ZoneOperation(StrEnum):
+    CREATE = "Create"
+    DELETE = "Delete"
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneChange:
+    """A zone creation or deletion that is still propagating."""
+
+    operation: ZoneOperation
+    change_id: str
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneState:
+    """The persisted state of a zone.
+
+    Attributes:
+        account: The account that has the zone. In any other, "not found" does not mean that the zone is gone.
+        recreate: The zone was created for this Zone, and is created again if it disappears.
+        creation_token: Saved before the zone is created, to recognize it if the response is lost.
+        record_changes: The IDs of record changes that are still propagating, oldest first.
+    """
+
+    zone_id: str | None = None
+    account: str | None = None
+    recreate: bool = False
+    creation_token: str | None = None
+    zone_change: ZoneChange | None = None
+    record_changes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Intent:
+    """The fingerprints of records that may have been created. The times are `Listing.listed_at` of two attempts."""
+
+    fingerprints: tuple[str, ...]
+    first_attempt: datetime | None = None
+    last_attempt: datetime | None = None
+
+    def merge(self, later: Intent) -> Intent:
+        """Return an intent that covers the records of both attempts."""
+        additional = Counter(later.fingerprints) - Counter(self.fingerprints)
+        return Intent((*self.fingerprints, *additional.elements()), self.first_attempt, later.last_attempt)
+
+
+@dataclass(frozen=True, slots=True)
+class RecordSetState:
+    """The persisted state of a RecordSet.
+
+    Attributes:
+        zone_id: The zone to which the other fields apply. None if record IDs are unique across zones.
+        ids: The records that the RecordSet owns.
+        change_id: The change of these records that is still propagating.
+    """
+
+    zone_id: str | None = None
+    ids: tuple[str, ...] = ()
+    intent: Intent | None = None
+    change_id: str | None = None
+
+    @property
+    def may_own_records(self) -> bool:
+        return bool(self.ids) or self.intent is not None
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.may_own_records and self.change_id is None
+
+
+NO_RECORDS: Final = RecordSetState()
+
+
+@dataclass(frozen=True, slots=True)
+class Stored:
+    """The `provider.data` and `provider.state` of a zone or RecordSet. Users can see `data`."""
+
+    data: ProviderFields = field(default_factory=dict)
+    state: ProviderFields = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class StoredZone:
+    """A zone's `status.zone.provider.data`, `status.zone.provider.state` and `status.provider.state`."""
+
+    data: ProviderFields = field(default_factory=dict)
+    state: ProviderFields = field(default_factory=dict)
+    unit_state: ProviderFields = field(default_factory=dict)
+
+
+class StateFormat(Protocol):
+    """The JSON form of the state. Malformed state must load as absent, so that it never grants ownership."""
+
+    def load_zone(self, stored: StoredZone) -> ZoneState: ...
+
+    def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
+        """`public_data` is that of the `RemoteZone` when it was last read."""
+
+    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
+        """Return the state of each entry, in order."""
+
+    def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
+        """Not called for an empty state."""
+
+
+_ZONE_STATE: Final = TypeAdapter(ZoneState)
+_RECORD_SET_STATE: Final = TypeAdapter(RecordSetState)
+T = TypeVar("T")
+
+
+class DefaultFormat(StateFormat):
+    """The format for providers that have no earlier one to stay compatible with. Its keys are the field names above."""
+
+    def load_zone(self, stored: StoredZone) -> ZoneState:
+        return _load(_ZONE_STATE, stored.unit_state, ZoneState())
+
+    def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
+        return StoredZone(public_data, unit_state=_dump(_ZONE_STATE, state))
+
+    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
+        return [_load(_RECORD_SET_STATE, stored.state, NO_RECORDS) for _, stored in entries]
+
+    def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
+        return Stored(state=_dump(_RECORD_SET_STATE, state))
+
+
+def _load(adapter: TypeAdapter[T], fields: ProviderFields, absent: T) -> T:
+    try:
+        return adapter.validate_python(fields)
+    except ValidationError:
+        return absent
+
+
+def _dump(adapter: TypeAdapter[T], value: T) -> dict[str, Any]:
+    return dict(adapter.dump_python(value, mode="json", exclude_defaults=True))

@@ -1,0 +1,311 @@
+"""The steps of one reconcile, for a zone that is live or terminating."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from controllers.api.condition import PROGRAMMED, ConditionResult, Reason, condition_false
+from controllers.api.group import RECONCILE_REQUEST
+from controllers.api.replacement import find_replacements
+from controllers.api.zone_unit import ZoneUnit
+from controllers.providers.shared.api import DeletionPolicy
+from controllers.providers.shared.lifecycle.access import Access, Credentials
+from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
+from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError
+from controllers.providers.shared.lifecycle.events import RETAINED, ZoneEvents
+from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.protocol import ApiProvider
+from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer
+from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
+from controllers.providers.shared.lifecycle.zone import DELETING, PAUSED, ZoneManager, ZoneOutcome
+from controllers.providers.shared.view import ItemCache
+from zonemodel.name import Fqdn
+
+IDENTITY_NOT_READY: Final = condition_false(
+    Reason.PROVIDER_IDENTITY_NOT_READY, "Changes are paused until the ZoneClass's identity is ready."
+)
+WAITING_FOR_ZONE: Final = "Waiting for the zone. See the Zone's conditions."
+RECORD_SETS_REMAIN: Final = condition_false(
+    Reason.PROVIDER_CONFLICT, "The zone cannot be deleted while it has RecordSets. Delete them first."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class CachedZone:
+    """A zone that need not be read again before `until`, in monotonic seconds, while `inputs` are unchanged."""
+
+    zone: RemoteZone
+    inputs: object
+    until: float
+
+
+@dataclass(slots=True)
+class ZoneMemory:
+    """What is kept about a zone between reconciles. A restart loses it."""
+
+    items: ItemCache[Item]
+    backoff: ChangeBackoff
+    last_credentials: Credentials | None = None
+    cached_zone: CachedZone | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The outcome of a reconcile.
+
+    Attributes:
+        programmed: The Zone's condition.
+        results: One for every item.
+        waits_s: The delays after which there may be more to do.
+        failure: The error, if any, that calls for a retry with backoff.
+    """
+
+    accepted: ConditionResult
+    programmed: ConditionResult
+    results: Results
+    waits_s: Sequence[float] = ()
+    failure: ProviderError | None = None
+
+
+@dataclass(slots=True)
+class Steps:
+    """One reconcile of a zone. `acquire` reserves a zone ID, or returns False if another Zone has it.
+
+    `sync` and `finalize` return a failed request in the report. They raise RequestDelayedError and KubeError.
+    """
+
+    provider: ApiProvider
+    main: ZoneUnit
+    access: Access
+    store: StatusStore
+    memory: ZoneMemory
+    events: ZoneEvents
+    acquire: Callable[[str], bool]
+    now: Callable[[], float]
+    _completed: Results = field(default_factory=dict)
+    """The deletions that this reconcile has completed so far."""
+
+    async def sync(self) -> Report:
+        """Make the zone and its records match the ZoneUnit, as far as `access` allows."""
+        self._retain_records()
+        manager = self._connect()
+        if manager is None:
+            return self._report_paused()
+        try:
+            if self.access.accepted.accepted:
+                await self.store.add_finalizers()
+                return await self._sync_records(manager, await self._ensure_zone(manager), self._open_items())
+            zone_id = self.store.zone.zone_id
+            if zone_id is None or not self._pending_deletions():
+                return self._report_paused()
+            # The live items take part too, so that records are not deleted while their replacement is paused.
+            return await self._sync_records(manager, await manager.observe(zone_id), self._open_items(), PAUSED)
+        except ProviderError as error:
+            return self._report_failure(manager, error)
+
+    async def finalize(self) -> Report | None:
+        """Delete the records of terminating RecordSets, then apply the zone's deletion policy. None means done."""
+        zone_id = self.store.zone.zone_id
+        if zone_id is None and self.store.zone.creation_token is None:
+            return None  # nothing was created or adopted
+        if zone_id is not None and not self.acquire(zone_id):
+            return None  # what exists belongs to another Zone
+        self._retain_records()
+        if self._is_retained() and not self._pending_deletions():
+            self._emit_zone_retained()
+            return None
+        manager = self._connect()
+        if manager is None:
+            return self._report_unobserved(self._cannot_delete(), self._cannot_delete())
+        try:
+            return await self._clean_up(manager)
+        except ProviderError as error:
+            return self._report_failure(manager, error)
+
+    async def _clean_up(self, manager: ZoneManager) -> Report | None:
+        zone_id, deletions = self.store.zone.zone_id, self._pending_deletions()
+        if zone_id is not None and deletions:
+            report = await self._sync_records(manager, await manager.observe(zone_id), deletions)
+            if not all(report.results[item.key].deleted for item in deletions):
+                return replace(report, programmed=DELETING) if report.programmed.accepted else report
+            self._completed |= {item.key: DELETED for item in deletions}
+        if self._is_retained():
+            self._emit_zone_retained()
+            return None
+        if not all(item.deleting for item in self.store.items):
+            return self._report_unobserved(RECORD_SETS_REMAIN, RECORD_SETS_REMAIN)
+        outcome = await manager.delete()
+        return None if outcome.is_gone else self._report_without_zone(outcome)
+
+    def _connect(self) -> ZoneManager | None:
+        settings, credentials = self.access.settings, self.access.credentials
+        if settings is None or credentials is None:
+            return None
+        spec = self.main.spec.zone
+        backend = self.provider.connect(credentials.value, settings.parameters, spec, self.events)
+        return ZoneManager(self.provider, backend, settings.parameters, spec, self.store, self.events, self.acquire)
+
+    async def _ensure_zone(self, manager: ZoneManager) -> ZoneOutcome:
+        """Return the result of `ZoneManager.ensure`, from the cache if the provider allows that."""
+        cached = self.memory.cached_zone
+        if cached is not None and cached.inputs == self._zone_inputs() and self.now() < cached.until:
+            self.store.observe_zone(cached.zone)
+            return ZoneOutcome(zone=cached.zone)
+        self.memory.cached_zone = None
+        outcome = await manager.ensure()
+        if self.provider.caches_zone and outcome.usable_zone is not None:
+            until = self.now() + self.provider.intervals.resync_s
+            self.memory.cached_zone = CachedZone(outcome.usable_zone, self._zone_inputs(), until)
+        return outcome
+
+    def _zone_inputs(self) -> object:
+        request = self.main.meta.annotations.get(RECONCILE_REQUEST)
+        state = replace(self.store.zone, record_changes=())
+        return request, self.main.meta.uid, self.main.spec.zone.adoption, state, self.access
+
+    async def _sync_records(
+        self, manager: ZoneManager, outcome: ZoneOutcome, items: Sequence[Item], paused: ConditionResult | None = None
+    ) -> Report:
+        zone = outcome.usable_zone
+        if zone is None:
+            return self._report_without_zone(outcome)
+
+        def build_report(results: Results) -> Report:
+            observed = {key: result for key, result in results.items() if result.condition is not PAUSED}
+            return self._report_unobserved(paused or PROGRAMMED, paused or DEFERRED, observed)
+
+        async def save_results(results: Results) -> None:
+            report = build_report(results)
+            await self.store.report(report.accepted, report.programmed, report.results)
+
+        syncer = RecordSetSyncer(
+            provider=self.provider,
+            backend=manager.backend,
+            zone=zone,
+            domain=Fqdn(manager.spec.domain_name),
+            owner=manager.parameters.ownership.owner,
+            store=self.store,
+            backoff=self.memory.backoff,
+            events=self.events,
+            save_results=save_results,
+        )
+        sync = await syncer.sync(items, paused)
+        if sync.failure is not None:
+            self._handle_failure(manager, sync.failure)
+        return replace(build_report(sync.results), waits_s=sync.waits_s, failure=sync.failure)
+
+    # Deletion policy
+
+    def _retain_records(self) -> None:
+        """With `recordDeletionPolicy: Retain`, complete the deletions at once. This needs no credentials.
+
+        Ownership entries stay too, so a RecordSet that returns recovers its records.
+        """
+        settings = self.access.settings
+        if settings is None or settings.parameters.record_deletion_policy is DeletionPolicy.DELETE:
+            return
+        # A replacement updates a name rather than removing it. In a terminating zone, none will be applied.
+        sources = [] if self.main.deleting else [item.source for item in self.store.items]
+        replaced = {key for each in find_replacements(sources, self.provider.codec.types_conflict) for key in each.old}
+        for item in self.store.items:
+            if not item.deleting or item.key in replaced:
+                continue
+            self._completed[item.key] = DELETED
+            if self.store.record_sets[item.key].may_own_records:
+                message = f"Retained the {item.source.type} records of {item.name} because recordDeletionPolicy is Retain."
+                self.events.on_record_set(item.key, RETAINED, message)
+
+    def _is_retained(self) -> bool:
+        if self.access.settings is not None:
+            return self.access.settings.parameters.zone_deletion_policy is DeletionPolicy.RETAIN
+        # Earlier versions did not save the policy. An invalid ZoneClass can be repaired, but a deleted one is not expected back.
+        return self.access.accepted.reason is Reason.ZONE_CLASS_NOT_RESOLVED
+
+    def _emit_zone_retained(self) -> None:
+        zone_id = self.store.zone.zone_id
+        if zone_id is None:
+            return
+        has_policy = self.access.settings is not None
+        cause = "zoneDeletionPolicy is Retain" if has_policy else "its ZoneClass was deleted and the policy is unknown"
+        domain = self.main.spec.zone.domain_name
+        self.events.on_zone(RETAINED, f"Retained {self.provider.title} zone {zone_id} for {domain} because {cause}.")
+
+    def _open_items(self) -> list[Item]:
+        return [item for item in self.store.items if item.key not in self._completed]
+
+    def _pending_deletions(self) -> list[Item]:
+        return [item for item in self._open_items() if item.deleting and self._may_have_records(item)]
+
+    def _may_have_records(self, item: Item) -> bool:
+        """Return whether only a listing can show that a terminating item's deletion is complete."""
+        if not self.store.record_sets[item.key].is_empty:
+            return True
+        if self.store.zone.zone_id is None:
+            return False
+        # Records can also be assigned to the item by its spec, or by the zone's ownership records.
+        settings = self.access.settings
+        tracks_ownership = settings is not None and settings.parameters.ownership.owner is not None
+        return tracks_ownership or bool(item.adopted_ids)
+
+    def _cannot_delete(self) -> ConditionResult:
+        message = f"Cannot delete from {self.provider.title}: {self.access.missing}"
+        return condition_false(Reason.PROVIDER_IDENTITY_NOT_READY, message)
+
+    # Reports
+
+    def _report_paused(self) -> Report:
+        """Report that nothing is sent because the ZoneClass or identity is not usable."""
+        condition = IDENTITY_NOT_READY if self.access.accepted.accepted else PAUSED
+        blocked_deletion = self._cannot_delete() if self.access.missing else condition
+        results = {item.key: self._result(item, blocked_deletion) for item in self._pending_deletions()}
+        if condition is IDENTITY_NOT_READY:
+            # Unlike an outage, this lasts until someone acts, so Programmed RecordSets report it too.
+            results |= {item.key: self._result(item, condition) for item in self.store.items if not item.deleting}
+        return self._report_unobserved(condition, condition, results)
+
+    def _report_without_zone(self, outcome: ZoneOutcome) -> Report:
+        """Report that the zone is missing, is not this Zone's, or cannot be changed at present."""
+        if outcome.zone is None:
+            waiting = condition_false(Reason.PROVIDER_CHANGE_DEFERRED, WAITING_FOR_ZONE)
+        else:
+            waiting = replace(outcome.programmed, message=WAITING_FOR_ZONE)
+        results = {item.key: self._result(item, waiting) for item in self.store.items if not item.deleting}
+        if outcome.is_gone:
+            results |= {item.key: DELETED for item in self.store.items if item.deleting}
+        report = self._report_unobserved(outcome.programmed, waiting, results)
+        accepted = report.accepted if outcome.accepted.accepted else outcome.accepted
+        retry_s = outcome.retry_s or self.provider.intervals.rejection_retry_s
+        return replace(report, accepted=accepted, waits_s=[retry_s])
+
+    def _report_failure(self, manager: ZoneManager, error: ProviderError) -> Report:
+        if isinstance(error, RequestDelayedError):
+            raise error
+        self._handle_failure(manager, error)
+        return replace(self._report_unobserved(error.condition, error.condition), failure=error)
+
+    def _handle_failure(self, manager: ZoneManager, error: ProviderError) -> None:
+        manager.backend.on_failure(error)
+        if error.reason is Reason.EXTERNAL_RESOURCE_NOT_FOUND:
+            self.memory.cached_zone = None
+        if error.reason in (Reason.PROVIDER_ACCESS_DENIED, Reason.PROVIDER_IDENTITY_NOT_READY):
+            # If the identity was deleted, the next reconcile names it instead of retrying its revoked credentials.
+            self.memory.last_credentials = None
+
+    def _report_unobserved(
+        self, zone_condition: ConditionResult, item_condition: ConditionResult, known: Results | None = None
+    ) -> Report:
+        """Build a report. Items without a `known` result keep what was last observed, or else get `item_condition`."""
+        results = self._completed | (known or {})
+        for item in self.store.items:
+            if item.key in results:
+                continue
+            if item.deleting and not self._may_have_records(item):
+                results[item.key] = DELETED
+            else:
+                results[item.key] = self._result(item, PROGRAMMED if self.store.was_programmed(item) else item_condition)
+        return Report(self.access.accepted, zone_condition, results)
+
+    def _result(self, item: Item, condition: ConditionResult) -> Result:
+        return Result(condition, self.store.record_sets[item.key])

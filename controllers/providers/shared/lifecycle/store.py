@@ -1,0 +1,171 @@
+"""The ZoneUnit status during one reconcile: the state that was loaded from it, and the writes to it."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.condition import (
+    ACCEPTED,
+    PROGRAMMED,
+    Condition,
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_false,
+    find_condition,
+)
+from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus
+from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
+from controllers.providers.shared.lifecycle.model import Item, RemoteZone
+from controllers.providers.shared.lifecycle.state import RecordSetState, StateFormat, Stored, StoredZone, ZoneState
+from controllers.providers.shared.reporter import StatusReporter
+from controllers.providers.shared.status import ItemResult, ProviderFields, ZoneResult, invalid_item_result
+from controllers.providers.shared.view import ZoneUnitView
+from controllers.runtime.writes import PatchSequence
+from kube.objects import ObjectKey
+
+SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]
+"""The controller's function that writes to the API server. It raises KubeError."""
+
+SAVED_CLASS_KEY: Final = "zoneClass"
+"""The key of the `SavedClass` in `status.zone.provider.state`."""
+ITEM_PROPAGATED_REASONS: Final = ZONE_PROPAGATED_REASONS | {Reason.ZONE_CLASS_NOT_RESOLVED}
+"""Zone condition reasons that are copied to its RecordSets."""
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """A RecordSet's Programmed condition and next state. `deleted` means that its deletion is complete."""
+
+    condition: ConditionResult
+    state: RecordSetState
+    deleted: bool = False
+
+
+DELETED: Final = Result(PROGRAMMED, RecordSetState(), deleted=True)
+Results = dict[ObjectKey, Result]
+
+
+def read_stored_zone(status: ZoneUnitStatus) -> StoredZone:
+    stored = _read_stored(status.zone.provider if status.zone is not None else None)
+    unit_state = status.provider.state if status.provider is not None else None
+    return StoredZone(stored.data, stored.state, unit_state or {})
+
+
+def read_saved_class(status: ZoneUnitStatus) -> SavedClass | None:
+    return SavedClass.parse(read_stored_zone(status).state.get(SAVED_CLASS_KEY))
+
+
+def _read_stored(provider: PrivateProviderData | None) -> Stored:
+    return Stored(provider.data or {}, provider.state or {}) if provider is not None else Stored()
+
+
+class StatusStore:
+    """The status of all ZoneUnit parts of a zone.
+
+    Attributes:
+        items: The items of all parts.
+        zone: The zone's state. Assign to it for a change that can wait until the next `report`.
+        record_sets: The state of each item when the reconcile began.
+        saved_class: The ZoneClass settings to save with the zone's state.
+    """
+
+    def __init__(
+        self,
+        view: ZoneUnitView,
+        items_by_part: Sequence[Sequence[Item]],
+        state_format: StateFormat,
+        reporter: StatusReporter,
+        send: SendPatches,
+    ) -> None:
+        self._view = view
+        self._items_by_part = items_by_part
+        self._format = state_format
+        self._reporter = reporter
+        self._send = send
+        statuses = [reporter.get_status(part) for part in view.parts]
+        self._entries = {entry.key: entry for status in statuses for entry in status.record_sets}
+        stored_zone = read_stored_zone(statuses[0])
+        self._public_data = stored_zone.data
+        self._name_servers: tuple[str, ...] | None = None
+        self.items = [item for part in items_by_part for item in part]
+        self.zone = state_format.load_zone(stored_zone)
+        self.saved_class: SavedClass | None = None
+        states = state_format.load_record_sets([(item, self._stored(item)) for item in self.items], stored_zone)
+        self.record_sets = {item.key: state for item, state in zip(self.items, states, strict=True)}
+
+    def last_condition(self, item: Item) -> Condition | None:
+        """Return the Programmed condition that was last reported for the item's current generation."""
+        entry = self._entries.get(item.key)
+        if entry is None or entry.observed_generation != item.source.observed_generation:
+            return None
+        return find_condition(entry.conditions, ConditionType.PROGRAMMED)
+
+    def was_programmed(self, item: Item) -> bool:
+        """Return whether the item's records were in sync when they were last observed."""
+        condition = self.last_condition(item)
+        # Deleting a RecordSet does not change its item's generation.
+        return condition is not None and condition.status is ConditionStatus.TRUE and not item.deleting
+
+    def observe_zone(self, zone: RemoteZone) -> None:
+        """Publish the zone's name servers and data with the next write."""
+        self._name_servers = zone.name_servers
+        self._public_data = zone.public_data
+
+    def forget_zone(self) -> None:
+        """Drop everything about a zone that no longer exists."""
+        self.zone = ZoneState()
+        self._public_data = {}
+
+    async def add_finalizers(self) -> None:
+        await self._send(self._reporter.add_finalizers(self._view.parts))
+
+    async def save_zone(self, state: ZoneState, *, is_intent: bool = False) -> None:
+        """Write the zone's state now. An intent fails with Conflict if the ZoneUnit has changed since it was read."""
+        self.zone = state
+        stored = self._dump_zone()
+        zone = PrivateProviderData(data=dict(stored.data) or None, state=dict(stored.state) or None)
+        await self._send(self._reporter.save_state(self._view.parts[0], stored.unit_state, zone, is_intent=is_intent))
+
+    async def report(
+        self, accepted: ConditionResult, programmed: ConditionResult, results: Mapping[ObjectKey, Result]
+    ) -> None:
+        """Write the zone's conditions and state, and the result of every item."""
+        stored = self._dump_zone()
+        zone = ZoneResult(accepted, programmed, self._name_servers, stored.data, stored.state, stored.unit_state)
+        item_accepted = _item_acceptance(accepted)
+        results_by_part = [
+            [self._item_result(item, results[item.key], item_accepted) for item in part] for part in self._items_by_part
+        ]
+        view = self._view
+        await self._send(self._reporter.report(view.key, view.parts, zone, self._items_by_part, results_by_part))
+
+    def _stored(self, item: Item) -> Stored:
+        entry = self._entries.get(item.key)
+        return _read_stored(entry.provider if entry is not None else None)
+
+    def _dump_zone(self) -> StoredZone:
+        stored = self._format.dump_zone(self.zone, self._public_data)
+        if self.saved_class is None:
+            return stored
+        state: ProviderFields = {**stored.state, SAVED_CLASS_KEY: self.saved_class.dump()}
+        return replace(stored, state=state)
+
+    def _item_result(self, item: Item, result: Result, accepted: ConditionResult) -> ItemResult:
+        stored = Stored() if result.state.is_empty else self._format.dump_record_set(item, result.state)
+        # A terminating RecordSet need not be valid; it reports what delays its deletion.
+        if item.error and not item.deleting:
+            return replace(invalid_item_result(item.error), data=stored.data, state=stored.state)
+        return ItemResult(result.condition, accepted, result.deleted, stored.data, stored.state)
+
+
+def _item_acceptance(zone: ConditionResult) -> ConditionResult:
+    """Derive a RecordSet's Accepted condition from that of its Zone."""
+    if zone.accepted:
+        return ACCEPTED
+    if zone.reason in ITEM_PROPAGATED_REASONS:
+        return zone
+    return condition_false(Reason.ZONE_NOT_ACCEPTED, f"The Zone is not accepted: {zone.reason}.")

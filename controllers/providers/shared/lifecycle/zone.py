@@ -1,0 +1,244 @@
+"""Creation, adoption and deletion of a zone at the service.
+
+A zone is managed by its saved ID, never by its name. Failed requests raise ProviderError, and failed status writes
+raise KubeError.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Final
+
+from controllers.api.condition import (
+    ACCEPTED,
+    PROGRAMMED,
+    ConditionResult,
+    Reason,
+    condition_false,
+    condition_unknown,
+)
+from controllers.api.zone_unit import UnitZone
+from controllers.providers.shared.api import CreationPolicy
+from controllers.providers.shared.lifecycle.errors import CreationTokenUsedError, ProviderError
+from controllers.providers.shared.lifecycle.events import ADOPTED, DELETED, ZoneEvents
+from controllers.providers.shared.lifecycle.model import RemoteZone
+from controllers.providers.shared.lifecycle.ownership import check_other_owners
+from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Parameters
+from controllers.providers.shared.lifecycle.state import ZoneChange, ZoneOperation, ZoneState
+from controllers.providers.shared.lifecycle.store import StatusStore
+from controllers.providers.shared.ownership import OWNED_BY_ANOTHER_ZONE
+
+PAUSED: Final = condition_unknown(Reason.RECONCILING, "Changes are paused until the Zone is accepted.")
+CREATING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The zone is being created.")
+DELETING: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "The zone is being deleted.")
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneOutcome:
+    """The Zone's conditions after a step.
+
+    Attributes:
+        zone: Set only if this Zone manages it. Its records can be changed if `programmed` is also True.
+        is_gone: The Zone has nothing at the service, so its RecordSets have no records to delete.
+        retry_s: When to look again, if that is not the usual delay after a rejection.
+    """
+
+    programmed: ConditionResult = PROGRAMMED
+    accepted: ConditionResult = ACCEPTED
+    zone: RemoteZone | None = None
+    is_gone: bool = False
+    retry_s: float | None = None
+
+    @property
+    def usable_zone(self) -> RemoteZone | None:
+        return self.zone if self.programmed.accepted else None
+
+
+OWNED_ELSEWHERE: Final = ZoneOutcome(OWNED_BY_ANOTHER_ZONE, is_gone=True)
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneManager:
+    """The operations on one Zone's zone. `acquire` reserves a zone ID, or returns False if another Zone has it."""
+
+    provider: ApiProvider
+    backend: Backend
+    parameters: Parameters
+    spec: UnitZone
+    store: StatusStore
+    events: ZoneEvents
+    acquire: Callable[[str], bool]
+
+    async def ensure(self) -> ZoneOutcome:
+        """Observe the managed zone, or else adopt or create one."""
+        try:
+            adopted_id = self.provider.adopted_zone_id(self.spec)
+        except ValueError as error:
+            return _not_accepted(Reason.INVALID_ADOPTION, f"spec.{error}.")
+        managed_id = self.store.zone.zone_id
+        if managed_id is None:
+            return await (self._create() if adopted_id is None else self._adopt(adopted_id))
+        if adopted_id not in (None, managed_id):
+            message = f"This Zone already manages zone {managed_id}, but spec.adoption specifies {adopted_id}."
+            return _not_accepted(Reason.MANAGED_RESOURCE_MISMATCH, message)
+
+        mismatch_reason = self.provider.mismatch_reason if adopted_id is None else Reason.EXTERNAL_RESOURCE_MISMATCH
+        outcome = await self.observe(managed_id, mismatch_reason)
+        if outcome.zone is not None:
+            return await self._maintain(outcome.zone)
+        was_deleted = outcome.programmed.reason is Reason.EXTERNAL_RESOURCE_NOT_FOUND
+        if was_deleted and self.store.zone.recreate and adopted_id is None:
+            self.store.forget_zone()
+            return await self._create()
+        return outcome
+
+    async def observe(self, zone_id: str, mismatch_reason: Reason = Reason.EXTERNAL_RESOURCE_MISMATCH) -> ZoneOutcome:
+        """Read a zone, and check that this Zone may manage it."""
+        if self._is_in_another_account():
+            return self._wrong_account(mismatch_reason)
+        zone = await self.backend.get_zone(zone_id)
+        if zone is None:
+            message = f"{self.provider.title} has no zone {zone_id}."
+            return ZoneOutcome(condition_false(Reason.EXTERNAL_RESOURCE_NOT_FOUND, message), is_gone=True)
+        if zone.mismatch is not None:
+            return ZoneOutcome(condition_false(mismatch_reason, zone.mismatch))
+        if not self.acquire(zone.id):
+            return OWNED_ELSEWHERE
+        return ZoneOutcome(zone=zone)
+
+    async def delete(self) -> ZoneOutcome:
+        """Take the next step in deleting the zone. The outcome `is_gone` when none is left.
+
+        `spec.adoption` is ignored. It shows that a zone was asked for, not that it was ever managed.
+        """
+        state = self.store.zone
+        if state.zone_id is None:
+            return await self._delete_unconfirmed_zone()
+        if state.zone_change is not None and state.zone_change.operation is ZoneOperation.DELETE:
+            return await self._await_deletion(state.zone_id, state.zone_change)
+        outcome = await self.observe(state.zone_id)
+        if outcome.zone is None:
+            return outcome
+        if (owner := self.parameters.ownership.owner) is not None:
+            blocked = await check_other_owners(self.backend.ownership_backend(outcome.zone, None), owner)
+            if blocked is not None:
+                return ZoneOutcome(blocked)
+        change_id = await self.backend.delete_zone(outcome.zone)
+        if change_id is None:
+            return self._deleted(state.zone_id)
+        await self.store.save_zone(replace(state, zone_change=ZoneChange(ZoneOperation.DELETE, change_id)))
+        return self._pending(DELETING)
+
+    async def _adopt(self, zone_id: str) -> ZoneOutcome:
+        outcome = await self.observe(zone_id)
+        zone = outcome.zone
+        if zone is None:
+            return outcome
+        if zone.unusable is not None:
+            return ZoneOutcome(zone.unusable)
+        await self._save_new_zone(zone, ZoneState())
+        self.events.on_zone(ADOPTED, f"Adopted {self._describe(zone.id)}.")
+        return await self._maintain(zone)
+
+    async def _create(self) -> ZoneOutcome:
+        token = self.store.zone.creation_token
+        is_denied = self.parameters.zone_creation_policy is CreationPolicy.DENY
+        # With a saved token, a zone may have been created before the policy changed.
+        if is_denied and token is None:
+            return self._creation_denied()
+        search = await self.backend.find_zone(token)
+        if search.created is not None:
+            return await self._accept_created(search.created, None)
+        if is_denied:
+            return self._creation_denied()
+        if search.conflict is not None:
+            return ZoneOutcome(condition_false(Reason.PROVIDER_CONFLICT, search.conflict))
+
+        is_first_attempt = token is None
+        if token is None:
+            token = search.new_token
+            await self.store.save_zone(ZoneState(creation_token=token), is_intent=True)
+        try:
+            zone, change_id = await self.backend.create_zone(token)
+        except CreationTokenUsedError:
+            self.store.forget_zone()
+            return self._pending(CREATING)
+        except ProviderError as error:
+            # A token that certainly created nothing could later match a zone that someone else creates.
+            if is_first_attempt and not error.outcome_unknown:
+                self.store.forget_zone()
+            raise
+        return await self._accept_created(zone, change_id)
+
+    async def _accept_created(self, zone: RemoteZone, change_id: str | None) -> ZoneOutcome:
+        if zone.mismatch is not None:
+            return ZoneOutcome(condition_false(Reason.PROVIDER_CONFLICT, zone.mismatch))
+        if not self.acquire(zone.id):
+            return OWNED_ELSEWHERE
+        change = ZoneChange(ZoneOperation.CREATE, change_id) if change_id is not None else None
+        await self._save_new_zone(zone, replace(self.store.zone, recreate=True, zone_change=change))
+        return await self._maintain(zone)
+
+    async def _save_new_zone(self, zone: RemoteZone, state: ZoneState) -> None:
+        """Save the zone's ID. This must precede any record change, which would otherwise be lost with the ID."""
+        self.store.observe_zone(zone)
+        await self.store.save_zone(replace(state, zone_id=zone.id, account=self.backend.account_id))
+
+    async def _maintain(self, zone: RemoteZone) -> ZoneOutcome:
+        """Configure a managed zone, and wait for its creation to propagate."""
+        self.store.observe_zone(zone)
+        # Earlier versions did not save the account.
+        self.store.zone = state = replace(self.store.zone, account=self.backend.account_id)
+        await self.backend.configure_zone(zone, created=state.recreate)
+        if state.zone_change is not None:
+            if await self.backend.is_pending(state.zone_change.change_id):
+                return self._pending(CREATING)
+            self.backend.on_zone_change_done(zone.id, state.zone_change)
+            self.store.zone = replace(state, zone_change=None)
+        return ZoneOutcome(zone.unusable or PROGRAMMED, zone=zone)
+
+    async def _delete_unconfirmed_zone(self) -> ZoneOutcome:
+        """Delete the zone, if any, that a request with a lost response created."""
+        search = await self.backend.find_zone(self.store.zone.creation_token)
+        if search.created is not None:
+            if not self.acquire(search.created.id):
+                return OWNED_ELSEWHERE
+            await self._save_new_zone(search.created, self.store.zone)
+            return await self.delete()
+        if search.may_appear:
+            return ZoneOutcome(DELETING, retry_s=self.provider.intervals.grace_s)
+        return ZoneOutcome(is_gone=True)
+
+    async def _await_deletion(self, zone_id: str, change: ZoneChange) -> ZoneOutcome:
+        if self._is_in_another_account():
+            return self._wrong_account(Reason.EXTERNAL_RESOURCE_MISMATCH)
+        if await self.backend.is_pending(change.change_id):
+            return self._pending(DELETING)
+        self.backend.on_zone_change_done(zone_id, change)
+        return self._deleted(zone_id)
+
+    def _is_in_another_account(self) -> bool:
+        return self.store.zone.account not in (None, self.backend.account_id)
+
+    def _wrong_account(self, reason: Reason) -> ZoneOutcome:
+        message = f"Zone {self.store.zone.zone_id} belongs to another account. Use an identity for that account."
+        return ZoneOutcome(condition_false(reason, message))
+
+    def _creation_denied(self) -> ZoneOutcome:
+        message = f"The ZoneClass does not allow creating zones. Set {self.provider.zone_adoption_field} to adopt one."
+        return _not_accepted(Reason.DENIED_BY_POLICY, message)
+
+    def _pending(self, condition: ConditionResult) -> ZoneOutcome:
+        return ZoneOutcome(condition, retry_s=self.provider.intervals.change_poll_s)
+
+    def _deleted(self, zone_id: str) -> ZoneOutcome:
+        self.events.on_zone(DELETED, f"Deleted {self._describe(zone_id)}.")
+        return ZoneOutcome(is_gone=True)
+
+    def _describe(self, zone_id: str) -> str:
+        return f"{self.provider.title} zone {zone_id} for {self.spec.domain_name}"
+
+
+def _not_accepted(reason: Reason, message: str) -> ZoneOutcome:
+    return ZoneOutcome(PAUSED, condition_false(reason, message))
