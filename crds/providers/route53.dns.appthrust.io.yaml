@@ -19,6 +19,9 @@ spec:
       - rule: '!(has(self.spec.parameters) && has(self.spec.parameters.ownership) && has(self.spec.parameters.ownership.mode)
           && self.spec.parameters.ownership.mode == ''Snapshot'') || has(self.spec.parameters.ownership.ownerID)'
         message: 'spec.parameters.ownership.ownerID: is required when mode is Snapshot'
+      - rule: '!has(self.spec.parameters) || self.spec.parameters.?recordDeletionPolicy.orValue('''') != ''Retain'' || self.spec.parameters.?zoneDeletionPolicy.orValue('''')
+          != ''Delete'''
+        message: 'spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete'
       schemas:
         parameters:
           openAPIV3Schema:
@@ -39,6 +42,14 @@ spec:
                 - Delete
                 - Retain
                 default: Retain
+              recordDeletionPolicy:
+                type: string
+                description: Whether to Delete (the default) or Retain the records of a RecordSet that is deleted. With Retain,
+                  records are only created, updated and replaced.
+                enum:
+                - Delete
+                - Retain
+                default: Delete
               sameNameZonePolicy:
                 type: string
                 description: Whether to Deny (the default) or Allow creating a hosted zone when the account already has a

@@ -10,28 +10,15 @@ import pytest
 
 from controllers.apps.source.controller import SourceController
 from controllers.core.zoneunit.controller import CoreReconciler
-from controllers.providers.cloudflare.zoneunit.state import reconcile_key
-from controllers.providers.route53.zoneunit.controller import _zones_for_identity
 from kube.informer import Change
 from tests.controllers.core import build
 
 
-@pytest.mark.parametrize(
-    "keys_for", [_zones_for_identity, SourceController._map_endpoint, CoreReconciler._keys_for_waiver]
-)
+@pytest.mark.parametrize("keys_for", [SourceController._map_endpoint, CoreReconciler._keys_for_waiver])
 def test_new_uid_is_not_a_status_only_update(keys_for: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     old: Any = replace(build.zone(), spec=MagicMock())
     new = replace(old, meta=replace(old.meta, uid="recreated"))
-    owner = MagicMock(zones_using_identity=lambda key: [key])
+    owner = MagicMock()
     monkeypatch.setattr("controllers.apps.source.controller.find_owner", lambda _, meta: meta.key)
     assert not list(keys_for(owner, Change(old.key, old, old)))
     assert list(keys_for(owner, Change(old.key, old, new)))
-
-
-@pytest.mark.parametrize("dependency", ["provider", "zone_class", "identity"])
-def test_cloudflare_reconcile_key_includes_uid(dependency: str) -> None:
-    view = MagicMock()
-    before = reconcile_key(view)
-    assert reconcile_key(view) == before
-    getattr(view, dependency).meta.uid = "recreated"
-    assert reconcile_key(view) != before

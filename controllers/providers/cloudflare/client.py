@@ -20,7 +20,7 @@ from cloudflare import AsyncCloudflare
 
 from controllers.providers.cloudflare.codec import (
     FULL_ZONE_TYPE,
-    Change,
+    ApiChange,
     CloudflareAccount,
     CloudflareRecord,
     CloudflareZone,
@@ -253,7 +253,7 @@ class CloudflareClient:
         records = parse_records(items)
         return RecordListing(tuple(each for each in records if (each.name, each.type) == (name, "TXT")), listed_at)
 
-    async def submit_batch(self, zone_id: str, change: Change) -> tuple[CloudflareRecord, ...]:
+    async def submit_batch(self, zone_id: str, change: ApiChange) -> tuple[CloudflareRecord, ...]:
         """Apply a change atomically and return the created records in request order."""
         body: dict[str, Any] = {}
         if change.deletes:

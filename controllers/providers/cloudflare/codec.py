@@ -397,28 +397,21 @@ def _parse_strings(raw: object) -> list[str]:
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class ApiChange:
     """An atomic set of record changes. Cloudflare applies deletes, then patches, then posts."""
 
     deletes: tuple[str, ...] = ()
     patches: tuple[tuple[str, RecordFields], ...] = ()
     posts: tuple[RecordFields, ...] = ()
 
-    def __bool__(self) -> bool:
-        return bool(self.deletes or self.patches or self.posts)
-
     @property
     def size(self) -> int:
         return len(self.deletes) + len(self.patches) + len(self.posts)
 
-    @property
-    def net_added(self) -> int:
-        return len(self.posts) - len(self.deletes)
 
-
-def merge_changes(changes: Iterable[Change]) -> Change:
-    parts: Sequence[Change] = tuple(changes)
-    return Change(
+def merge_changes(changes: Iterable[ApiChange]) -> ApiChange:
+    parts: Sequence[ApiChange] = tuple(changes)
+    return ApiChange(
         deletes=tuple(each for part in parts for each in part.deletes),
         patches=tuple(each for part in parts for each in part.patches),
         posts=tuple(each for part in parts for each in part.posts),

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.lifecycle import protocol
 from kube.ratelimit import RateLimitPolicy
 
 GROUP: Final = "cloudflare.dns.appthrust.io"
@@ -25,25 +26,12 @@ class ApiEndpoint:
 
 
 @dataclass(frozen=True, slots=True)
-class Intervals:
-    """Requeue and retry intervals.
+class Intervals(protocol.Intervals):
+    """The lifecycle's intervals, and the times between checks of a working token and of a rejected one."""
 
-    Attributes:
-        confirm_s: Delay before verifying an applied change.
-        resync_s: Resync period of an unchanged zone.
-        rejection_retry_s: Delay before retrying a rejected change.
-        outage_s: How long a record stays Programmed while the API is unavailable.
-        grace_s: How long a request with an unknown outcome may still take effect.
-        credential_check_s: Time between checks of a working token.
-        credential_retry_s: Time between checks of a rejected token.
-    """
-
-    confirm_s: float = 1.0
     resync_s: float = 300.0
+    change_poll_s: float = 1.0
     rejection_retry_s: float = 60.0
-    outage_s: float = 30.0
-    grace_s: float = 60.0
-    retry_s: float = 2.0
     max_retry_s: float = 120.0
     credential_check_s: float = 3600.0
     credential_retry_s: float = 600.0

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Final, TypeVar
 
 from pydantic import Field, ValidationError
 
+from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.endpoint import (
     DEFAULT_TTL_S,
     NO_OPTIONS,
@@ -42,7 +43,13 @@ from controllers.api.provider import (
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import CODECS, is_valid_id, normalize_tag
 from controllers.providers.cloudflare.config import BINDING, GROUP
-from controllers.providers.shared.api import CreationPolicy, DeletionPolicy, Payload
+from controllers.providers.shared.api import (
+    RECORD_DELETION_RULE,
+    CreationPolicy,
+    DeletionPolicy,
+    Payload,
+    RecordDeletionPolicy,
+)
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.model import Model
 from zonemodel.records import CORE_TYPES, RecordType
@@ -72,6 +79,7 @@ class Parameters(Payload):
             json_schema_extra={"default": "Retain"},
         ),
     ] = DeletionPolicy.RETAIN
+    record_deletion_policy: RecordDeletionPolicy = DeletionPolicy.DELETE
     ownership: Annotated[
         OwnershipParameter,
         Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
@@ -215,6 +223,24 @@ def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str)
         return "; ".join(f"{path}: {message}" for path, message in zip(paths, messages, strict=True))
 
 
+def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:
+    """Parse the ZoneClass parameters, or return the condition that rejects them."""
+    parameters = parse_payload(Parameters, payload, "spec.parameters")
+    return condition_false(Reason.INVALID_PARAMETERS, f"{parameters}.") if isinstance(parameters, str) else parameters
+
+
+def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
+    """Return the ID of the zone to adopt, if any. Raises ValueError with the path of an invalid field."""
+    if payload is None:
+        return None
+    adoption = parse_payload(ZoneAdoption, payload, "adoption")
+    if isinstance(adoption, str):
+        raise ValueError(adoption)
+    if not is_valid_id(adoption.zone_id):
+        raise ValueError("adoption.zoneID: must be 32 lowercase hexadecimal digits")
+    return adoption.zone_id
+
+
 def validate_options(source: UnitRecordSet, options: Options) -> Iterator[str]:
     """Yield an error message for each invalid TTL or option."""
     if options.ttl is not None and source.ttl is not None:
@@ -312,7 +338,7 @@ def provider_manifest() -> dict[str, Any]:
         identity=ProviderIdentity(resource=IdentityResource(group=GROUP, kind="CloudflareIdentity")),
         zone_class=ZoneClassContract(
             schemas=ZoneClassSchemas(parameters=payload_schema(Parameters, "Settings of a Cloudflare ZoneClass.")),
-            validation_rules=(OWNERSHIP_RULE,),
+            validation_rules=(OWNERSHIP_RULE, RECORD_DELETION_RULE),
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(

@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar, Final
+from typing import Final
 
-from controllers.api.condition import Reason
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError
 
 MAX_MESSAGE_CHARS: Final = 200
 REJECTED: Final = "Cloudflare API rejected the request"
@@ -25,32 +26,32 @@ class ApiErrorDetail:
     message: str
 
 
-class CloudflareError(Exception):
-    """A failed API call. If `outcome_known` is false, the request may have taken effect."""
-
-    reason: ClassVar[Reason] = Reason.PROVIDER_UNAVAILABLE
-    outcome_known: ClassVar[bool] = True
+class CloudflareError(ProviderError):
+    """A failed API call. `code` is that of the first error in the response."""
 
     def __init__(self, message: str, *, code: int = 0, retry_after_s: float = 0.0) -> None:
         super().__init__(message)
-        self.message = message
         self.code = code
         self.retry_after_s = retry_after_s
+
+    @property
+    def condition(self) -> ConditionResult:
+        return condition_false(self.reason, f"{self.message}.")
 
 
 class UnavailableError(CloudflareError):
     """A network or server failure."""
 
-    outcome_known = False
+    outcome_unknown = True
 
 
 class ThrottledError(UnavailableError):
     """A throttled request, which may be retried after `retry_after_s`."""
 
-    outcome_known = True
+    outcome_unknown = False
 
 
-class RateLimitedError(ThrottledError):
+class RateLimitedError(ThrottledError, RequestDelayedError):
     """A request that the client-side rate limiter did not send."""
 
 

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Final
 
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.codec import AUTO_TTL, Change, CloudflareRecord, quote_txt
+from controllers.providers.cloudflare.codec import AUTO_TTL, ApiChange, CloudflareRecord, quote_txt
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import AlreadyExistsError, CloudflareError, NotFoundError, ThrottledError
 from controllers.providers.cloudflare.errors import UnavailableError as ApiUnavailableError
@@ -57,7 +57,7 @@ class CloudflareBackend:
         self._listed = None
         body = {"type": "TXT", "name": name, "content": quote_txt(value.decode()), "ttl": AUTO_TTL}
         with _translate_errors(OutcomeUnknownError), suppress(AlreadyExistsError):
-            await self._client.submit_batch(self._zone_id, Change(posts=(body,)))
+            await self._client.submit_batch(self._zone_id, ApiChange(posts=(body,)))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         record_ids = tuple(
@@ -67,7 +67,7 @@ class CloudflareBackend:
         if not record_ids:
             return
         with _translate_errors(OutcomeUnknownError), suppress(NotFoundError):
-            await self._client.submit_batch(self._zone_id, Change(deletes=record_ids))
+            await self._client.submit_batch(self._zone_id, ApiChange(deletes=record_ids))
 
     async def _get_txt_records(self, name: Fqdn) -> Iterable[CloudflareRecord]:
         with _translate_errors():

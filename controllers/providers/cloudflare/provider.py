@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 
+from controllers.providers.cloudflare.backend import describe_provider
 from controllers.providers.cloudflare.config import CloudflareConfig
 from controllers.providers.cloudflare.identity.controller import setup_identity_controller
 from controllers.providers.cloudflare.session import AccountRegistry
@@ -28,12 +29,13 @@ async def lead(
     """Set up the provider's controllers for one leadership term."""
     client, context = manager.client, manager.for_controllers(config.binding)
     accounts = AccountRegistry()
+    provider = describe_provider(informers.identities.get, accounts, config.intervals)
     try:
         with closing(Watches()) as watches:
             controllers = (
                 setup_identity_controller(client, context, watches, informers, accounts, config),
-                setup_zone_class_controller(client, context, watches, informers.identities),
-                setup_zone_unit_controller(client, context, watches, informers, accounts, config),
+                setup_zone_class_controller(client, context, watches, informers.identities, provider),
+                setup_zone_unit_controller(client, context, watches, informers.identities, accounts, provider),
             )
             yield RunningProvider(controllers, context.stored_classes.queue)
     finally:

@@ -12,11 +12,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar
 
 from controllers.providers.route53.codec import (
-    Change,
+    ApiChange,
     ObservedRecords,
     RecordKey,
     Route53Record,
     format_name,
+    group_by_key,
     parse_name,
     parse_record,
     strip_id_prefix,
@@ -137,7 +138,7 @@ class Route53Api:
 
     @_translate_parse_errors
     async def list_records(self, zone_id: str) -> ObservedRecords:
-        results: dict[RecordKey, tuple[Route53Record, ...]] = {}
+        records: list[Route53Record] = []
         cursor: dict[str, str] = {}
         guard = _PaginationGuard("record sets")
         while True:
@@ -148,11 +149,9 @@ class Route53Api:
                 MaxItems=RECORDS_PER_PAGE,
                 **cursor,
             )
-            for each in response["ResourceRecordSets"]:
-                record = parse_record(each)
-                results[record.key] = (*results.get(record.key, ()), record)
+            records += map(parse_record, response["ResourceRecordSets"])
             if not response["IsTruncated"]:
-                return results
+                return group_by_key(records)
             cursor = dict(_next_page_cursor(response))
 
     @_translate_parse_errors
@@ -169,7 +168,7 @@ class Route53Api:
         return tuple(itertools.takewhile(lambda record: record.key == key, records))
 
     @_translate_parse_errors
-    async def submit_batch(self, zone_id: str, changes: Iterable[Change]) -> str:
+    async def submit_batch(self, zone_id: str, changes: Iterable[ApiChange]) -> str:
         """Submit an atomic batch and return the change ID, or raise BatchRejectedError."""
         batch = {"Comment": "dns-api", "Changes": [each.dump() for each in changes]}
         try:

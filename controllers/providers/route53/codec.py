@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import IPv4Address, IPv6Address
 from itertools import starmap
 from typing import Any, Final, NamedTuple
 
-from kube.objects import ObjectKey
+from controllers.providers.shared.lifecycle.model import BatchSize
 from ownership.member import Member
 from zonemodel.records import RecordBodies, RecordType, body_field, record_values
 from zonemodel.records.address import format_address
@@ -262,6 +262,10 @@ class RecordKey(NamedTuple):
     name: str
     type: str
 
+    @property
+    def id(self) -> str:
+        return f"{self.name} {self.type}"
+
 
 @dataclass(frozen=True, slots=True)
 class RecordValues:
@@ -292,9 +296,34 @@ class Route53Record:
     content: RecordContent | None
     raw: ApiRecordSet = field(compare=False)
 
+    @property
+    def name(self) -> str:
+        return self.key.name
+
+    @property
+    def type(self) -> str:
+        return self.key.type
+
+    @property
+    def routing_id(self) -> str | None:
+        """Set if a routing policy or traffic policy controls the record set."""
+        return self.raw.get("SetIdentifier") or self.raw.get("TrafficPolicyInstanceId")
+
+    @property
+    def id(self) -> str:
+        """dns-api writes no routing policies, so a record set that has one never has the ID of an owned one."""
+        return self.key.id if self.routing_id is None else f"{self.key.id} {self.routing_id}"
+
 
 ObservedRecords = Mapping[RecordKey, tuple[Route53Record, ...]]
 """All record sets in a hosted zone. A routing policy allows several per key."""
+
+
+def group_by_key(records: Iterable[Route53Record]) -> ObservedRecords:
+    grouped: dict[RecordKey, tuple[Route53Record, ...]] = {}
+    for record in records:
+        grouped[record.key] = (*grouped.get(record.key, ()), record)
+    return grouped
 
 
 def parse_record(raw: ApiRecordSet) -> Route53Record:
@@ -326,6 +355,18 @@ def build_alias_record(
     """Build an alias record set. Raises ValueError if the target name is invalid."""
     target = {"HostedZoneId": hosted_zone_id, "DNSName": dns_name, "EvaluateTargetHealth": evaluate_target_health}
     return parse_record({"Name": f"{key.name}.", "Type": key.type, "AliasTarget": target})
+
+
+def raw_values(record: Route53Record) -> list[str]:
+    """Return the values verbatim."""
+    return [str(each["Value"]) for each in record.raw.get("ResourceRecords", ())]
+
+
+def txt_values(record: Route53Record) -> Iterator[tuple[bytes, str]]:
+    """Yield the decoded octets and raw text of each TXT value."""
+    for text in raw_values(record):
+        parsed = parse_value(RecordType.TXT, text)
+        yield (parsed, text) if isinstance(parsed, bytes) else (text.encode(), text)
 
 
 def txt_strings(record: Route53Record) -> set[tuple[bytes, ...]]:
@@ -363,8 +404,8 @@ def _parse_alias(target: ApiRecordSet) -> Alias:
     )
 
 
-MAX_BATCH_VALUES: Final = 1000
-MAX_BATCH_CHARS: Final = 32_000
+MAX_BATCH: Final = BatchSize(records=1000, characters=32_000)
+"""The limits of ChangeResourceRecordSets (Route 53 Developer Guide, "Quotas")."""
 
 
 class ChangeAction(StrEnum):
@@ -376,93 +417,19 @@ class ChangeAction(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class BatchSize:
-    """Usage of the batch limits on values and characters. An UPSERT counts twice against both."""
-
-    values: int = 0
-    characters: int = 0
-
-    def __add__(self, other: BatchSize) -> BatchSize:
-        return BatchSize(self.values + other.values, self.characters + other.characters)
-
-    @property
-    def fits(self) -> bool:
-        return self.values <= MAX_BATCH_VALUES and self.characters <= MAX_BATCH_CHARS
-
-
-@dataclass(frozen=True, slots=True)
-class Change:
-    """A record set change. `item` is the RecordSet that requires it. A name's `atomic` changes are never split."""
+class ApiChange:
+    """An element of a change batch."""
 
     action: ChangeAction
     record: Route53Record
-    item: ObjectKey
-    atomic: bool = False
 
     @property
     def size(self) -> BatchSize:
+        """Its use of the batch limits, against which an UPSERT counts twice."""
         weight = 2 if self.action is ChangeAction.UPSERT else 1
-        values = [str(each["Value"]) for each in self.record.raw.get("ResourceRecords", ())]
+        values = raw_values(self.record)
         # AWS does not document how an alias counts against the limit, so assume one value.
         return BatchSize(weight * max(1, len(values)), weight * sum(map(len, values)))
 
     def dump(self) -> dict[str, Any]:
         return {"Action": self.action.value, "ResourceRecordSet": dict(self.record.raw)}
-
-
-ChangeGroup = tuple[Change, ...]
-"""Changes to one name that belong in the same batch."""
-
-
-def group_changes(changes: Iterable[Change]) -> list[ChangeGroup]:
-    """Group each deletion with the other changes to its name, deletions first, so that a type change is atomic."""
-    by_name: dict[str, list[Change]] = {}
-    for change in changes:
-        by_name.setdefault(change.record.key.name, []).append(change)
-    groups: list[ChangeGroup] = []
-    for group in by_name.values():
-        group.sort(key=lambda change: change.action is not ChangeAction.DELETE)
-        if group[0].action is ChangeAction.DELETE and batch_size([tuple(group)]).fits:
-            groups.append(tuple(group))
-        else:
-            groups += [(change,) for change in group if not change.atomic]
-            if atomic := tuple(change for change in group if change.atomic):
-                groups.append(atomic)
-    return groups
-
-
-def take_batch(groups: Sequence[ChangeGroup]) -> tuple[list[ChangeGroup], list[ChangeGroup]]:
-    """Split groups into the next batch and the remainder. Each group must fit in a batch on its own."""
-    batch: list[ChangeGroup] = []
-    rest: list[ChangeGroup] = []
-    size = BatchSize()
-    for group in groups:
-        new_size = size + batch_size([group])
-        if new_size.fits:
-            batch.append(group)
-            size = new_size
-        else:
-            rest.append(group)
-    return batch, rest
-
-
-def batch_size(groups: Iterable[ChangeGroup]) -> BatchSize:
-    total = BatchSize()
-    for group in groups:
-        for change in group:
-            total += change.size
-    return total
-
-
-def split_batch(groups: Sequence[ChangeGroup]) -> list[list[ChangeGroup]]:
-    """Split a rejected batch into smaller ones, or return an empty list if it is indivisible.
-
-    A single group is split by RecordSet, so that an invalid write does not block an unrelated deletion.
-    """
-    if len(groups) > 1:
-        middle = len(groups) // 2
-        return [list(groups[:middle]), list(groups[middle:])]
-    by_item: dict[ObjectKey | None, list[Change]] = {}
-    for change in groups[0] if groups else ():
-        by_item.setdefault(None if change.atomic else change.item, []).append(change)
-    return [[tuple(changes)] for changes in by_item.values()] if len(by_item) > 1 else []

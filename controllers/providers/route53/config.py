@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.lifecycle import protocol
 
 GROUP: Final = "route53.dns.appthrust.io"
 PROVIDER_NAME: Final = GROUP
@@ -15,24 +16,9 @@ REQUESTS_PER_S: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Intervals:
-    """Requeue and retry intervals.
+class Intervals(protocol.Intervals):
+    """The lifecycle's intervals, and the time between checks of working credentials."""
 
-    Attributes:
-        resync_s: Resync period of an unchanged zone.
-        change_poll_s: Time between GetChange calls for a pending change.
-        rejection_retry_s: Delay before retrying a rejected change.
-        retry_s: Initial backoff after a transient failure. It doubles up to `max_retry_s`.
-        outage_s: How long a record stays Programmed while the API is unavailable.
-        credential_check_s: Time between checks of working credentials.
-    """
-
-    resync_s: float = 600.0
-    change_poll_s: float = 5.0
-    rejection_retry_s: float = 300.0
-    retry_s: float = 2.0
-    max_retry_s: float = 300.0
-    outage_s: float = 30.0
     credential_check_s: float = 900.0
 
 

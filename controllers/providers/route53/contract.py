@@ -41,13 +41,20 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
-from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitZone
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.route53.codec import CODECS
 from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
-from controllers.providers.shared.api import VERSION, CreationPolicy, DeletionPolicy, Payload, ProviderBinding
+from controllers.providers.shared.api import (
+    RECORD_DELETION_RULE,
+    VERSION,
+    CreationPolicy,
+    DeletionPolicy,
+    Payload,
+    ProviderBinding,
+    RecordDeletionPolicy,
+)
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
@@ -90,6 +97,7 @@ class Parameters(Payload):
             description="Whether to Retain (the default) or Delete the hosted zone when its Zone is deleted.",
         ),
     ] = DeletionPolicy.RETAIN
+    record_deletion_policy: RecordDeletionPolicy = DeletionPolicy.DELETE
     same_name_zone_policy: Annotated[
         SameNamePolicy,
         Field(
@@ -120,17 +128,15 @@ class Parameters(Payload):
     ] = OwnershipParameter()
 
 
-def evaluate_parameters(zone_class: ZoneClass) -> Parameters | ConditionResult:
+def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:
     """Parse the ZoneClass parameters, or return the condition that rejects them."""
-    parsed = parse_parameters(zone_class.spec.parameters)
+    parsed = parse_parameters(payload)
     if not isinstance(parsed, Parameters):
         return condition_false(Reason.INVALID_PARAMETERS, format_errors(parsed))
     reserved = sorted(RESERVED_TAGS & parsed.tags.keys())
     if reserved:
         message = f"{PARAMETERS_PATH}.tags: must not use keys reserved by dns-api, got {', '.join(reserved)}."
         return condition_false(Reason.DENIED_BY_POLICY, message)
-    if error := parsed.ownership.validation_error:
-        return condition_false(Reason.INVALID_PARAMETERS, f"{PARAMETERS_PATH}.ownership.{error}.")
     return parsed
 
 
@@ -162,6 +168,7 @@ def _schema_error(field: str, found: object) -> FieldError:
     allowed = {
         "zoneCreationPolicy": "Create or Deny",
         "zoneDeletionPolicy": "Delete or Retain",
+        "recordDeletionPolicy": "Delete or Retain",
         "sameNameZonePolicy": "Allow or Deny",
         "tags": f"a map of at most {MAX_TAGS} tags with string values",
         "ownership": "mode Disabled, or mode Snapshot with an ownerID of up to 63 printable characters other than ',' and '='",
@@ -505,7 +512,7 @@ def provider_manifest() -> dict[str, Any]:
         ),
         zone_class=ZoneClassContract(
             schemas=ZoneClassSchemas(parameters=payload_schema(Parameters, "Settings of a Route 53 ZoneClass.")),
-            validation_rules=(OWNERSHIP_RULE,),
+            validation_rules=(OWNERSHIP_RULE, RECORD_DELETION_RULE),
         ),
         zone=ZoneContract(
             schemas=ZoneSchemas(

@@ -24,18 +24,22 @@ from botocore.exceptions import (
 )
 from botocore.parsers import ResponseParserError
 
-from controllers.api.condition import Reason
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.providers.shared.lifecycle.errors import ProviderError, Rejection
 from kube.timestamp import parse_retry_after
 
 
-class Route53Error(Exception):
+class Route53Error(ProviderError):
     """A failed AWS request. `reason` and `message` are safe to use in a condition."""
 
     reason = Reason.RECONCILE_ERROR
 
-    def __init__(self, message: str) -> None:
-        super().__init__(message)
-        self.message = message
+    @property
+    def condition(self) -> ConditionResult:
+        if self.reason is Reason.PROVIDER_IDENTITY_NOT_READY:
+            # The details describe the identity's roles, so they appear only in its own status.
+            return condition_false(self.reason, "Changes are paused until the ZoneClass's Route53Identity is ready.")
+        return super().condition
 
 
 class CredentialUnavailableError(Route53Error):
@@ -102,6 +106,11 @@ class BatchRejectedError(RejectedError):
         if kind not in {BatchErrorKind.QUOTA_EXCEEDED, BatchErrorKind.INVALID_VALUE}:
             self.reason = Reason.PROVIDER_CHANGE_DEFERRED if kind is BatchErrorKind.STALE else Reason.PROVIDER_CONFLICT
 
+    @property
+    def rejection(self) -> Rejection:
+        special = {BatchErrorKind.STALE: Rejection.STALE, BatchErrorKind.QUOTA_EXCEEDED: Rejection.QUOTA}
+        return special.get(self.kind, Rejection.INVALID)
+
 
 class ServiceUnavailableError(Route53Error):
     """A transient failure. With `outcome_unknown`, the request may have taken effect."""
@@ -112,7 +121,7 @@ class ServiceUnavailableError(Route53Error):
         self, message: str, *, retry_after_s: float | None = None, outcome_unknown: bool = False, busy: bool = False
     ) -> None:
         super().__init__(message)
-        self.retry_after_s = retry_after_s
+        self.retry_after_s = retry_after_s or 0.0
         self.outcome_unknown = outcome_unknown
         if busy:
             self.reason = Reason.PROVIDER_CHANGE_DEFERRED

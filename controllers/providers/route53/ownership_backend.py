@@ -14,14 +14,15 @@ from typing import Final
 
 from controllers.providers.route53.client import Route53Api
 from controllers.providers.route53.codec import (
-    Change,
+    ApiChange,
     ChangeAction,
     ObservedRecords,
     RecordKey,
     Route53Record,
     build_record,
-    parse_value,
     quote_octets,
+    raw_values,
+    txt_values,
 )
 from controllers.providers.route53.config import REQUESTS_PER_S
 from controllers.providers.route53.errors import (
@@ -36,7 +37,7 @@ from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
-from ownership.naming import OwnerID, is_marker_name, state_hash
+from ownership.naming import Layout, OwnerID, is_marker_name, owner_hash, owner_state_name, state_hash
 from zonemodel.name import Fqdn
 
 TXT: Final = "TXT"
@@ -67,41 +68,44 @@ class Route53Backend:
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         """List the zone again and return the TXT records of all ownership manifests."""
         self._listed, self._initial_listing = self._initial_listing, None
-        return await (await self._listing()).list_states(owners)
+        return extract_txt(await self._listing(), lambda name: state_hash(name, self.zone) is not None)
 
     async def list_markers(self) -> Sequence[TxtRecord]:
-        return await (await self._listing()).list_markers()
+        return extract_txt(await self._listing(), lambda name: is_marker_name(name, self.zone))
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
         """Return the TXT values at a name, using the last listing unless a write invalidated it."""
         if self._listed is not None:
-            return await ListingBackend(self.zone, self._listed).read_txt(name)
+            records = self._listed.get(RecordKey(name, TXT), ())
+            return [octets for each in records for octets, _ in txt_values(each)]
         record = await self._get_txt_record(name)
-        return [octets for octets, _ in _parse_values(record)] if record is not None else []
+        return [octets for octets, _ in txt_values(record)] if record is not None else []
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         """Add a TXT value. Raises ConflictError if the name has values that are not in `seen`."""
         record = await self._get_txt_record(name)
-        existing = [octets for octets, _ in _parse_values(record)] if record is not None else []
+        existing = [octets for octets, _ in txt_values(record)] if record is not None else []
         if value in existing:
             return
         if not set(existing) <= set(seen):
             raise ConflictError(f"TXT values were added concurrently at {name}")
-        await self._replace(name, record, [*_raw_values(record), quote_octets(value)])
+        # Keep the other values verbatim, which preserves their writers' formatting.
+        others = raw_values(record) if record is not None else []
+        await self._replace(name, record, [*others, quote_octets(value)])
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
         record = await self._get_txt_record(name)
-        if record is None or value not in {octets for octets, _ in _parse_values(record)}:
+        if record is None or value not in {octets for octets, _ in txt_values(record)}:
             return
-        await self._replace(name, record, [text for octets, text in _parse_values(record) if octets != value])
+        await self._replace(name, record, [text for octets, text in txt_values(record) if octets != value])
 
     async def _replace(self, name: Fqdn, record: Route53Record | None, texts: list[str]) -> None:
         key = RecordKey(name, TXT)
         self._listed = self._initial_listing = None
-        changes = [Change(ChangeAction.DELETE, record, OWNERSHIP_KEY)] if record is not None else []
+        changes = [ApiChange(ChangeAction.DELETE, record)] if record is not None else []
         if texts:
             ttl_s = int(record.raw.get("TTL", TTL_S)) if record is not None else TTL_S
-            changes.append(Change(ChangeAction.CREATE, build_record(key, ttl_s, texts), OWNERSHIP_KEY))
+            changes.append(ApiChange(ChangeAction.CREATE, build_record(key, ttl_s, texts)))
         try:
             await self._client.submit_batch(self._zone_id, changes)
         except BatchRejectedError as rejection:
@@ -115,10 +119,10 @@ class Route53Backend:
         except Route53Error as failure:
             raise RejectedError(f"{name}: {failure.message}") from failure
 
-    async def _listing(self) -> ListingBackend:
+    async def _listing(self) -> ObservedRecords:
         if self._listed is None:
             self._listed = await self.list_all_records()
-        return ListingBackend(self.zone, self._listed)
+        return self._listed
 
     async def _get_txt_record(self, name: Fqdn) -> Route53Record | None:
         with translate_read_errors():
@@ -135,36 +139,25 @@ def extract_txt(observed: ObservedRecords, predicate: Callable[[Fqdn], bool]) ->
         for key, records in observed.items()
         if key.type == TXT and predicate(Fqdn(key.name))
         for record in records
-        for octets, _ in _parse_values(record)
+        for octets, _ in txt_values(record)
     ]
 
 
-class ListingBackend:
-    """A read-only ownership `Backend` over an existing listing."""
+async def delete_ownership_records(client: Route53Api, zone_id: str, zone: Fqdn, owner: OwnerID) -> None:
+    """Delete an owner's ownership records if they alone prevent deleting the hosted zone. Raises Route53Error."""
+    observed = await client.list_records(zone_id)
+    own = [key for key in observed if _is_ownership_record(key, zone, owner)]
+    if observed.keys() - {*own, RecordKey(zone, "NS"), RecordKey(zone, "SOA")}:
+        return
+    # Manifests go first, so an interruption leaves none whose pages are missing.
+    for key in sorted(own, key=lambda each: state_hash(Fqdn(each.name), zone) is None):
+        await client.submit_batch(zone_id, [ApiChange(ChangeAction.DELETE, each) for each in observed[key]])
 
-    txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
-    enumerates: Final = True
 
-    def __init__(self, zone: Fqdn, observed: ObservedRecords) -> None:
-        self._observed = observed
-        self.zone = zone
-
-    async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        return extract_txt(self._observed, lambda name: state_hash(name, self.zone) is not None)
-
-    async def list_markers(self) -> Sequence[TxtRecord]:
-        return extract_txt(self._observed, lambda name: is_marker_name(name, self.zone))
-
-    async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        return [
-            octets for record in self._observed.get(RecordKey(name, TXT), ()) for octets, _ in _parse_values(record)
-        ]
-
-    async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
-        raise RejectedError(f"cannot write {name}: the backend is read-only")
-
-    async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        raise RejectedError(f"cannot write {name}: the backend is read-only")
+def _is_ownership_record(key: RecordKey, zone: Fqdn, owner: OwnerID) -> bool:
+    is_manifest = key.name in {owner_state_name(zone, owner, layout) for layout in Layout}
+    is_page = key.name.startswith(tuple(f"{layout.page_label}.{owner_hash(owner)}." for layout in Layout))
+    return key.type == TXT and (is_manifest or is_page)
 
 
 @contextmanager
@@ -176,18 +169,6 @@ def translate_read_errors() -> Iterator[None]:
         raise UnavailableError(failure.message) from failure
     except Route53Error as failure:
         raise RejectedError(failure.message) from failure
-
-
-def _raw_values(record: Route53Record | None) -> list[str]:
-    """Return the values verbatim, so that rewriting the record set preserves other writers' formatting."""
-    return [str(each["Value"]) for each in record.raw.get("ResourceRecords", ())] if record is not None else []
-
-
-def _parse_values(record: Route53Record) -> Iterator[tuple[bytes, str]]:
-    """Yield the decoded octets and raw text of each value."""
-    for text in _raw_values(record):
-        parsed = parse_value(TXT, text)
-        yield (parsed, text) if isinstance(parsed, bytes) else (text.encode(), text)
 
 
 DEFAULT_REGION: Final = "us-east-1"

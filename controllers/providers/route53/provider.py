@@ -8,12 +8,13 @@ from contextlib import asynccontextmanager, closing
 from typing import Final
 
 from controllers.providers.registration import ProviderContext, RunningProvider
+from controllers.providers.route53.backend import describe_provider
 from controllers.providers.route53.config import Route53Config
 from controllers.providers.route53.identity.controller import setup_identity_controller
 from controllers.providers.route53.identity.resource import Route53Identity
 from controllers.providers.route53.session import SessionCache
 from controllers.providers.route53.zoneclass.controller import setup_zone_class_controller
-from controllers.providers.route53.zoneunit.controller import AwsClientFactory, setup_zone_unit_controller
+from controllers.providers.route53.zoneunit.controller import setup_zone_unit_controller
 from controllers.runtime.controller import Watches
 from kube.informer import Informer
 from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
@@ -29,15 +30,14 @@ async def lead(
     client, context = manager.client, manager.for_controllers(config.binding)
     executor = ThreadPoolExecutor(THREADS, thread_name_prefix="route53")
     sessions = SessionCache(config.endpoint_url, context.wall_clock)
-    clients = AwsClientFactory(
-        sessions, KeyedRateLimiter(RateLimitPolicy(config.requests_per_s), context.now), executor
-    )
+    limiters = KeyedRateLimiter(RateLimitPolicy(config.requests_per_s), context.now)
+    provider = describe_provider(identities.get, sessions, limiters, executor, config.intervals)
     try:
         with closing(Watches()) as watches:
             controllers = (
                 setup_identity_controller(client, context, watches, identities, config, sessions, executor),
-                setup_zone_class_controller(client, context, watches, identities),
-                setup_zone_unit_controller(client, context, watches, identities, clients, config.intervals),
+                setup_zone_class_controller(client, context, watches, identities, provider),
+                setup_zone_unit_controller(client, context, watches, identities, provider),
             )
             yield RunningProvider(controllers, context.stored_classes.queue)
     finally:

@@ -97,7 +97,9 @@ RecordDeletionPolicy = Annotated[
         )
     ),
 ]
-RECORD_DELETION_ERROR: Final = "spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete"
+RECORD_DELETION_ERROR: Final = (
+    "spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete"
+)
 RECORD_DELETION_RULE: Final = ValidationRule(
     rule="!has(self.spec.parameters) || self.spec.parameters.?recordDeletionPolicy.orValue('') != 'Retain'"
     " || self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete'",

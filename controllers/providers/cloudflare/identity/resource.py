@@ -7,20 +7,15 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from controllers.api.condition import ACCEPTED as FINE
 from controllers.api.condition import (
-    ConditionResult,
     ConditionStatus,
     ConditionType,
-    Reason,
-    condition_false,
-    condition_unknown,
 )
 from controllers.api.crd import ACCEPTED, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
 from controllers.api.meta import ApiObject, make_parser
 from controllers.providers.cloudflare.config import GROUP
-from controllers.providers.shared.api import READY, IdentityStatus, current_condition
-from kube.objects import ObjectKey, ResourceRef
+from controllers.providers.shared.api import READY, IdentityStatus
+from kube.objects import ResourceRef
 from zonemodel.model import Model
 
 CLOUDFLARE_IDENTITIES: Final = ResourceRef(GROUP, "v1alpha1", "cloudflareidentities", "CloudflareIdentity")
@@ -120,15 +115,3 @@ IDENTITY_KIND: Final = KindDefinition(
     short_names=("cfid",),
     strict=False,
 )
-
-
-def evaluate_acceptance(key: ObjectKey, identity: CloudflareIdentity | None) -> ConditionResult:
-    """Return the Accepted condition for a ZoneClass that uses this identity, revealing only the identity's name."""
-    if identity is None:
-        return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} does not exist.")
-    accepted = current_condition(identity, ConditionType.ACCEPTED)
-    if accepted is None:
-        return condition_unknown(Reason.IDENTITY_NOT_RESOLVED, f"CloudflareIdentity {key} has not been reconciled yet.")
-    if accepted.status is not ConditionStatus.TRUE:
-        return condition_false(Reason.INVALID_IDENTITY_REF, f"CloudflareIdentity {key} is not accepted.")
-    return FINE

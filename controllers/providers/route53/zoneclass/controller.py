@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from controllers.providers.route53.identity.resource import Route53Identity
-from controllers.providers.route53.zoneclass.rules import ZoneClassResolver
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.lifecycle.access import check_zone_class
+from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.zoneclass_rules import zone_class_patches
 from controllers.runtime.controller import Controller, Watches, own_key
 from controllers.runtime.writes import send_patches
@@ -15,12 +18,16 @@ from kube.objects import ObjectKey
 
 
 def setup_zone_class_controller(
-    client: Client, context: ControllerContext, watches: Watches, identities: Informer[Route53Identity]
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    identities: Informer[Route53Identity],
+    provider: ApiProvider,
 ) -> Controller[ObjectKey]:
     """Create the ZoneClass controller and register its watches."""
 
     async def reconcile(key: ObjectKey) -> None:
-        await send_patches(client, zone_class_patches(context, key, ZoneClassResolver(identities.get)))
+        await send_patches(client, zone_class_patches(context, key, partial(check_zone_class, provider)))
 
     controller = Controller("route53-zone-class", reconcile, workers=1)
     keys = KeyMapper(context)

@@ -79,7 +79,9 @@ class OwnershipTracker:
 
     async def publish(self, plans: Sequence[Plan]) -> list[Plan]:
         """Write the entries of the plans that are not blocked. If that fails, block the plans that needed it."""
-        diffs = {plan.key: self._entries[plan.key] for plan in plans if plan.blocked is None and plan.key in self._entries}
+        diffs = {
+            plan.key: self._entries[plan.key] for plan in plans if plan.blocked is None and plan.key in self._entries
+        }
         added = frozenset[Entry]().union(*(diff.added for diff in diffs.values()))
         removed = frozenset[Entry]().union(*(diff.removed for diff in diffs.values()))
         if not added and not removed and not self._needs_split:

@@ -44,7 +44,8 @@ UNVERIFIED: Final = condition_false(
     Reason.PROVIDER_CHANGE_DEFERRED, "The records are no longer listed; waiting to verify their deletion."
 )
 MAY_STILL_BE_CREATED: Final = condition_false(
-    Reason.PROVIDER_CHANGE_PENDING, "Waiting because an earlier request with an unknown outcome may still create records."
+    Reason.PROVIDER_CHANGE_PENDING,
+    "Waiting because an earlier request with an unknown outcome may still create records.",
 )
 NOTHING_TO_ADOPT: Final = condition_false(
     Reason.EXTERNAL_RESOURCE_NOT_FOUND, "The zone has no records of this name and type to adopt."
@@ -182,7 +183,9 @@ class Planner:
             plans[key] = self._plan_item(items[key], states[key], remaining, replaces_records=replaces_records)
         return plans
 
-    def _plan_item(self, item: Item, saved: RecordSetState, listing: Listing, *, replaces_records: bool = False) -> Plan:
+    def _plan_item(
+        self, item: Item, saved: RecordSetState, listing: Listing, *, replaces_records: bool = False
+    ) -> Plan:
         if saved.zone_id not in (None, self.zone.id):
             saved = RecordSetState()  # the zone was recreated
         owned = self._find_owned(item, saved, listing)

@@ -174,4 +174,5 @@ class Lifecycle:
         return self._schedules[key]
 
     def _saved_zone_id(self, unit: ZoneUnit) -> str | None:
-        return self._provider.state_format.load_zone(read_stored_zone(self._reporter.get_status(unit))).zone_id
+        # Not `get_status`: given a newer object than a running reconcile's, it would discard that reconcile's cached write.
+        return self._provider.state_format.load_zone(read_stored_zone(unit.status)).zone_id

@@ -214,7 +214,9 @@ class Steps:
                 continue
             self._completed[item.key] = DELETED
             if self.store.record_sets[item.key].may_own_records:
-                message = f"Retained the {item.source.type} records of {item.name} because recordDeletionPolicy is Retain."
+                message = (
+                    f"Retained the {item.source.type} records of {item.name} because recordDeletionPolicy is Retain."
+                )
                 self.events.on_record_set(item.key, RETAINED, message)
 
     def _is_retained(self) -> bool:
@@ -304,7 +306,9 @@ class Steps:
             if item.deleting and not self._may_have_records(item):
                 results[item.key] = DELETED
             else:
-                results[item.key] = self._result(item, PROGRAMMED if self.store.was_programmed(item) else item_condition)
+                results[item.key] = self._result(
+                    item, PROGRAMMED if self.store.was_programmed(item) else item_condition
+                )
         return Report(self.access.accepted, zone_condition, results)
 
     def _result(self, item: Item, condition: ConditionResult) -> Result:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any, cast
 
 from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, PROVIDERS, ZONE_UNITS
@@ -15,15 +16,15 @@ from controllers.api.provider import Provider, parse_provider
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import ZoneUnit, parse_zone_unit
 from controllers.providers.registration import ProviderContext
+from controllers.providers.route53.backend import describe_provider
 from controllers.providers.route53.config import Intervals, Route53Config
 from controllers.providers.route53.contract import provider_manifest
 from controllers.providers.route53.identity.resource import Route53Identity, parse_identity
 from controllers.providers.route53.session import SessionCache
-from controllers.providers.route53.zoneclass.rules import ZoneClassResolver
-from controllers.providers.route53.zoneunit.controller import AwsClientFactory, ZoneUnitReconciler
-from controllers.providers.route53.zoneunit.state import parse_record_set_state
 from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, ZONE_INDEX, SharedInformers
+from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.runtime.recorder import EventRecorder
+from controllers.runtime.writes import send_patches
 from kube.client import Client
 from kube.errors import Invalid
 from kube.informer import Informer
@@ -114,12 +115,9 @@ class InMemoryHarness:
         binding = Route53Config().binding
         controller_context = context.for_controllers(binding)
         identities: Callable[[ObjectKey], Route53Identity | None] = lambda _: self._identity  # noqa: E731
-        clients = AwsClientFactory(
-            SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(1.0)), self._threads
-        )
-        self._reconciler = ZoneUnitReconciler(
-            context.client, controller_context, ZoneClassResolver(identities), clients, INTERVALS
-        )
+        sessions, limiters = SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(1.0))
+        provider = describe_provider(identities, sessions, limiters, self._threads, INTERVALS)
+        self._reconciler = Lifecycle(provider, controller_context, partial(send_patches, context.client))
 
     def clock(self) -> float:
         return time.monotonic() + self._ahead_s
@@ -167,8 +165,8 @@ class InMemoryHarness:
         """Return whether the provider state records confirmed ownership of the record set."""
         for entry in self.unit["status"].get("recordSets", ()):
             if entry["recordSetName"] == owner:
-                state = parse_record_set_state(entry.get("provider", {}).get("state"))
-                return state is not None and state.intent is None
+                state = entry.get("provider", {}).get("state")
+                return state is not None and "intent" not in state
         return False
 
     async def reconcile(self) -> None:

@@ -7,12 +7,10 @@ from collections.abc import Iterator
 import pytest
 from botocore.exceptions import ClientError
 
-from controllers.providers.route53.codec import Change, ChangeAction, RecordKey, Route53Record, build_record
 from controllers.providers.route53.errors import INVALID_BATCH_CODE, BatchErrorKind, BatchRejectedError, classify_error
-from controllers.providers.route53.zoneunit.batch import BatchResult, ConflictIndex, RejectionBackoff
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, KEY_ID, SECRET, api_record_set
-from tests.controllers.providers.route53.in_memory_harness import INTERVALS, KEY, InMemoryHarness, item
+from tests.controllers.providers.route53.in_memory_harness import INTERVALS, InMemoryHarness, item
 
 CHANGE, LIST, GET_CHANGE = "ChangeResourceRecordSets", "ListResourceRecordSets", "GetChange"
 HOUR_S = 3600.0
@@ -170,37 +168,6 @@ def test_batch_error_classification_ignores_user_input(message: str, expected: B
     )
     assert isinstance(rejection, BatchRejectedError)
     assert rejection.kind is expected
-
-
-def test_backoff_that_expires_during_reconcile_is_due_immediately() -> None:
-    now = 0.0
-    change = Change(ChangeAction.CREATE, Route53Record(RecordKey("www.example.com", "A"), None, {}), KEY)
-    backoff = RejectionBackoff(60.0, 1.0, lambda: now)
-    result = BatchResult(rejected={KEY: BatchRejectedError(BatchErrorKind.INVALID_VALUE)})
-    conflicts = ConflictIndex({})
-    backoff.record([change], result, conflicts)
-    assert backoff.next_retry_s() == 60.0
-    now = 59.0
-    assert backoff.get_rejection(KEY, [change], conflicts) is not None
-    now = 61.0
-    assert backoff.next_retry_s() == 0.0
-    assert backoff.get_rejection(KEY, [change], conflicts) is None
-    assert backoff.next_retry_s() is None, "the retry is already in progress"
-    backoff.record([change], result, conflicts)
-    assert backoff.next_retry_s() == 120.0
-
-
-def test_backoff_ends_when_conflicting_record_set_changes() -> None:
-    www = RecordKey("www.example.com", "A")
-    neighbour = build_record(RecordKey(www.name, "CNAME"), 60, ["x.example.net."])
-    elsewhere = build_record(RecordKey("api.example.com", "A"), 60, ["192.0.2.1"])
-    change = Change(ChangeAction.CREATE, build_record(www, 60, ["192.0.2.1"]), KEY)
-    backoff = RejectionBackoff(60.0, 1.0, lambda: 0.0)
-    result = BatchResult(rejected={KEY: BatchRejectedError(BatchErrorKind.TYPE_CONFLICT)})
-    backoff.record([change], result, ConflictIndex({neighbour.key: (neighbour,)}))
-    same = ConflictIndex({neighbour.key: (neighbour,), elsewhere.key: (elsewhere,), www: (change.record,)})
-    assert backoff.get_rejection(KEY, [change], same) is not None
-    assert backoff.get_rejection(KEY, [change], ConflictIndex({elsewhere.key: (elsewhere,)})) is None
 
 
 async def test_idle_zone_costs_three_requests_per_resync(aws: FakeAws, unit: InMemoryHarness) -> None:

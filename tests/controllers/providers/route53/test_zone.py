@@ -294,15 +294,14 @@ async def test_zone_is_finalized_when_deleted_with_class_and_identity(env: Harne
     assert env.zones == ([] if policy == "Delete" else [created])
 
 
-async def test_hosted_zone_is_retained_after_restart_without_zone_class(env: Harness) -> None:
+async def test_saved_policy_applies_after_restart_without_zone_class(env: Harness) -> None:
     await env.set_up(parameters={"zoneDeletionPolicy": "Delete"})
     await env.stop_manager()
     await env.delete(ZONE_CLASSES, "class")
     await env.delete(ZONES, "zone")
     await env.start_manager()
     await env.wait_for_deletion(ZONES, "zone")
-    await env.wait_for_event("zone", "ExternalResourceRetained")
-    assert len(env.zones) == 1
+    assert env.zones == []
 
 
 async def test_invalid_identity_pauses_zone(env: Harness) -> None:

@@ -1,0 +1,255 @@
+"""The lifecycle's `Backend` for Cloudflare, and the provider's description."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
+from controllers.api.zone_unit import UnitZone
+from controllers.providers.cloudflare.codec import FULL_ZONE_TYPE, CloudflareRecord, CloudflareZone, merge_changes
+from controllers.providers.cloudflare.contract import Parameters, evaluate_parameters, parse_adopted_zone_id
+from controllers.providers.cloudflare.errors import (
+    AlreadyExistsError,
+    InvalidResponseError,
+    InvalidTokenError,
+    NotFoundError,
+    RejectedError,
+    ThrottledError,
+    UnavailableError,
+)
+from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, CloudflareIdentity
+from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
+from controllers.providers.cloudflare.records import CloudflareRecords
+from controllers.providers.cloudflare.session import Account, AccountRegistry
+from controllers.providers.cloudflare.state import CloudflareFormat
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
+from controllers.providers.shared.lifecycle.events import ZoneEvents
+from controllers.providers.shared.lifecycle.model import (
+    BatchLimits,
+    BatchSize,
+    Change,
+    Listing,
+    Receipt,
+    RemoteZone,
+    ZoneSearch,
+)
+from controllers.providers.shared.lifecycle.plan import MAX_CLOCK_SKEW
+from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
+from kube.objects import ObjectKey
+from kube.text import pluralize
+from kube.timestamp import format_micro_time, parse_time
+from zonemodel.name import Fqdn
+
+MAX_CHANGES_PER_REQUEST: Final = 200
+"""A single RecordSet may exceed this, up to the limit of the zone's plan."""
+REQUESTS_PER_SYNC: Final = 5
+"""Limits the intents that one sync saves, which keeps the ZoneUnit small."""
+MAX_LOOKUPS_PER_SYNC: Final = 50
+"""Cap on lookups of unlisted records by ID, so that they do not exhaust the rate limit."""
+QUOTA_CODE: Final = 81045
+USABLE_STATUSES: Final = frozenset({"pending", "active"})
+MOVED: Final = "moved"
+
+
+def describe_provider(
+    get_identity: Callable[[ObjectKey], CloudflareIdentity | None], accounts: AccountRegistry, intervals: Intervals
+) -> ApiProvider:
+    """Describe Cloudflare to the lifecycle."""
+
+    def credentials(identity: CloudflareIdentity) -> tuple[ObjectKey, Account] | None:
+        account = accounts.get(identity.key)
+        return (identity.key, account) if account is not None else None
+
+    def connect(verified: tuple[ObjectKey, Account], _: Parameters, spec: UnitZone, events: ZoneEvents) -> Backend:
+        identity, account = verified
+        return ZoneBackend(account, spec, events, intervals.grace_s, partial(accounts.token_rejected.publish, identity))
+
+    return ApiProvider(
+        name="cloudflare",
+        title="Cloudflare",
+        codec=CloudflareRecords(),
+        identities=Identities(CLOUDFLARE_IDENTITIES.kind, get_identity, credentials),
+        parse_parameters=evaluate_parameters,
+        adopted_zone_id=lambda spec: parse_adopted_zone_id(spec.adoption),
+        connect=connect,
+        intervals=intervals,
+        state_format=CloudflareFormat(),
+        zone_adoption_field="spec.adoption.zoneID",
+        record_adoption_field="spec.adoption.recordIDs",
+        mismatch_reason=Reason.PROVIDER_CONFLICT,
+    )
+
+
+class ListingFailedError(ProviderError):
+    """The records could not be listed, so whether they are programmed is unknown."""
+
+    @property
+    def condition(self) -> ConditionResult:
+        return condition_unknown(self.reason, f"Failed to list records: {self.message}.")
+
+
+class BatchThrottledError(ProviderError):
+    """A batch has to wait for the rate limit."""
+
+    reason = Reason.PROVIDER_CHANGE_DEFERRED
+
+
+@dataclass(frozen=True, slots=True)
+class ZoneBackend(Backend):
+    """The Cloudflare requests for one Zone.
+
+    Zone creation has no idempotency key, so the creation token is Cloudflare's time just before the first attempt.
+    """
+
+    account: Account
+    spec: UnitZone
+    events: ZoneEvents
+    grace_s: float
+    recheck_token: Callable[[], None]
+
+    @property
+    def account_id(self) -> str:
+        return self.account.id
+
+    async def get_zone(self, zone_id: str) -> RemoteZone | None:
+        try:
+            return self._to_remote(await self.account.client.get_zone(zone_id))
+        except NotFoundError:
+            return None
+
+    async def find_zone(self, creation_token: str | None) -> ZoneSearch:
+        listing = await self.account.client.list_zones_by_name(self.spec.domain_name, self.account.id)
+        new_token, since = format_micro_time(listing.listed_at), parse_time(creation_token)
+        if not listing.zones:
+            may_appear = since is not None and (listing.listed_at - since).total_seconds() <= self.grace_s
+            return ZoneSearch(new_token, may_appear=may_appear)
+        zone, *others = listing.zones
+        is_newer = since is not None and zone.created is not None and zone.created >= since - MAX_CLOCK_SKEW
+        if is_newer and zone.type == FULL_ZONE_TYPE and not others:
+            return ZoneSearch(new_token, created=self._to_remote(zone))
+        conflict = f"Cloudflare zone {zone.name} already exists. Adopt it with spec.adoption.zoneID, or delete it."
+        return ZoneSearch(new_token, conflict=conflict)
+
+    async def create_zone(self, creation_token: str) -> tuple[RemoteZone, str | None]:
+        return self._to_remote(await self.account.client.create_zone(self.spec.domain_name, self.account.id)), None
+
+    async def delete_zone(self, zone: RemoteZone) -> str | None:
+        await self.account.client.delete_zone(zone.id)
+        return None
+
+    async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
+        try:
+            listing = await self.account.client.list_records(zone.id)
+            # Concurrent edits can hide a record between two pages.
+            to_look_up, unverified = _select_lookups(expected_ids, listing.records)
+            records = list(listing.records)
+            for record_id in to_look_up:
+                with suppress(NotFoundError):
+                    records.append(await self.account.client.get_record(zone.id, record_id))
+        except UnavailableError as error:
+            if not error.outcome_unknown:
+                raise
+            failure = ListingFailedError(error.message)
+            failure.retry_after_s = error.retry_after_s
+            raise failure from error
+        return Listing(records, listing.listed_at, unverified)
+
+    async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
+        try:
+            posted = await self.account.client.submit_batch(zone.id, merge_changes(each.request for each in changes))
+        except ThrottledError as error:
+            throttled = BatchThrottledError("The change is delayed by the Cloudflare account's rate limit.")
+            throttled.retry_after_s = error.retry_after_s
+            raise throttled from error
+        except NotFoundError as error:
+            message = "A record was not found at Cloudflare when it was changed; retrying."
+            raise ChangeRejectedError(Rejection.STALE, Reason.PROVIDER_CHANGE_PENDING, message) from error
+        except (AlreadyExistsError, RejectedError) as error:
+            kind = Rejection.QUOTA if error.code == QUOTA_CODE else Rejection.INVALID
+            raise ChangeRejectedError(kind, error.reason, error.condition.message) from error
+        created_ids = _assign_created(changes, posted)
+        for change in changes:
+            self._emit_change_events(change)
+        return Receipt(created_ids)
+
+    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> CloudflareBackend:
+        return CloudflareBackend(self.account.client, zone.id, Fqdn(self.spec.domain_name))
+
+    def on_failure(self, error: ProviderError) -> None:
+        if isinstance(error, InvalidTokenError):
+            self.recheck_token()
+
+    def _to_remote(self, zone: CloudflareZone) -> RemoteZone:
+        limits = BatchLimits(
+            maximum=BatchSize(zone.batch_limit),
+            target=BatchSize(min(MAX_CHANGES_PER_REQUEST, zone.batch_limit)),
+            description=f"{zone.batch_limit} records on the zone's plan",
+            batches_per_sync=REQUESTS_PER_SYNC,
+        )
+        data = {"zone": {"id": zone.id, "status": zone.status, "type": zone.type}}
+        return RemoteZone(zone.id, zone.name_servers, limits, data, self._mismatch(zone), self._unusable(zone))
+
+    def _mismatch(self, zone: CloudflareZone) -> str | None:
+        if zone.name != self.spec.domain_name:
+            return f"Zone {zone.id} at Cloudflare is {zone.name}, not {self.spec.domain_name}."
+        if zone.account_id != self.account.id:
+            return f"Cloudflare zone {zone.id} belongs to another account. Use a token for that account."
+        if zone.type != FULL_ZONE_TYPE:
+            return f"Cloudflare zone {zone.id} must have type {FULL_ZONE_TYPE}, got {zone.type}."
+        return None
+
+    def _unusable(self, zone: CloudflareZone) -> ConditionResult | None:
+        if zone.status in USABLE_STATUSES:
+            return None
+        if zone.status == MOVED:
+            reason = Reason.PROVIDER_CONFLICT if self.spec.adoption is None else Reason.EXTERNAL_RESOURCE_MISMATCH
+            return condition_false(reason, "Cloudflare reports that the domain has moved to other name servers.")
+        return condition_false(Reason.PROVIDER_CHANGE_PENDING, f"The zone is {zone.status or 'unknown'} at Cloudflare.")
+
+    def _emit_change_events(self, change: Change) -> None:
+        item, request = change.item, change.request
+        for reason, verb, count in (
+            ("CloudflareRecordCreated", "created", len(request.posts)),
+            ("CloudflareRecordUpdated", "updated", len(request.patches)),
+            ("CloudflareRecordDeleted", "deleted", len(request.deletes)),
+        ):
+            if count:
+                message = f"{pluralize(count, f'{item.source.type} record')} of {item.name} {verb} at Cloudflare."
+                self.events.on_record_set(item.key, reason, message)
+
+
+def _select_lookups(
+    expected_ids: Iterable[tuple[str, ...]], listed: Iterable[CloudflareRecord]
+) -> tuple[list[str], list[str]]:
+    """Split the unlisted IDs into those to look up now and later. One RecordSet's stay together, so each sync finishes some."""
+    listed_ids = {record.id for record in listed}
+    now: list[str] = []
+    later: list[str] = []
+    for ids in expected_ids:
+        unlisted = [each for each in ids if each not in listed_ids]
+        if not now or len(now) + len(unlisted) <= MAX_LOOKUPS_PER_SYNC:
+            now += unlisted
+        else:
+            later += unlisted
+    return now, later
+
+
+def _assign_created(changes: Iterable[Change], posted: Iterable[CloudflareRecord]) -> dict[ObjectKey, tuple[str, ...]]:
+    """Return the new record IDs of each RecordSet. Raises InvalidResponseError if they do not match the request."""
+    ids_by_name_and_type: dict[tuple[str, str], list[str]] = defaultdict(list)
+    for record in posted:
+        ids_by_name_and_type[record.name, record.type].append(record.id)
+    created_ids = {}
+    for change in changes:
+        if not change.created:
+            continue
+        ids = ids_by_name_and_type[change.item.name_and_type]
+        if len(ids) != len(change.created):
+            raise InvalidResponseError("Cloudflare API did not return the records that the batch created")
+        created_ids[change.item.key] = tuple(ids)
+    return created_ids

@@ -1,0 +1,185 @@
+"""The lifecycle's `Codec` for Cloudflare, where a RecordSet is several records that each have an ID."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Final
+
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.providers.cloudflare.codec import (
+    AUTO_TTL,
+    ApiChange,
+    CloudflareRecord,
+    RecordFields,
+    format_records,
+    member_to_value,
+    normalize_tag,
+)
+from controllers.providers.cloudflare.contract import (
+    PROXIABLE_TYPES,
+    Options,
+    parse_adopted_ids,
+    parse_payload,
+    validate_options,
+)
+from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item
+from controllers.providers.shared.lifecycle.protocol import Codec
+from ownership.member import Member
+from ownership.policy import Members
+from zonemodel.name import Fqdn, OwnerName, WireName, owner_fqdn, validate_name_length, wire_labels
+from zonemodel.records import RecordType, body_field
+
+_FINGERPRINT_DIGITS: Final = 16
+_ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})
+
+
+@dataclass(frozen=True, slots=True)
+class DesiredRecord:
+    """A record's comparison value and API fields."""
+
+    value: bytes
+    fields: RecordFields
+
+
+@dataclass(frozen=True, slots=True)
+class DesiredRecords:
+    """The records of a RecordSet. `ttl_s` is 1 for an automatic TTL. `comment` and `tags` are None if unmanaged."""
+
+    name: Fqdn
+    type: RecordType
+    records: tuple[DesiredRecord, ...]
+    ttl_s: int
+    proxied: bool
+    comment: str | None
+    tags: tuple[str, ...] | None
+
+    def body(self, record: DesiredRecord) -> RecordFields:
+        """Build the API request body for a record."""
+        body: RecordFields = {"type": self.type.value, "name": self.name, "ttl": self.ttl_s, **record.fields}
+        if self.type in PROXIABLE_TYPES:
+            body["proxied"] = self.proxied
+        if self.comment is not None:
+            body["comment"] = self.comment
+        if self.tags is not None:
+            body["tags"] = list(self.tags)
+        return body
+
+    def matches_settings(self, record: CloudflareRecord) -> bool:
+        """Return whether a record has the desired name, type and settings."""
+        return (
+            (record.name, record.type, record.ttl_s, record.proxied) == (self.name, self.type, self.ttl_s, self.proxied)
+            and self.comment in (None, record.comment)
+            and self.tags in (None, record.tags)
+        )
+
+    def fingerprint(self, record: DesiredRecord) -> str:
+        """Return the fingerprint that the record will have once created."""
+        return _fingerprint(record.value, self.ttl_s, self.proxied, self.comment or "", self.tags or ())
+
+
+class CloudflareRecords(Codec):
+    """`Item.desired` is a DesiredRecords, and `Change.request` is an ApiChange."""
+
+    def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
+        name = owner_fqdn(OwnerName(source.name), domain)
+        errors = []
+        adoption = None
+        adopted_ids = parse_adopted_ids(source)
+        if isinstance(adopted_ids, str):
+            errors.append(adopted_ids)
+        elif adopted_ids:
+            adoption = Adoption(adopted_ids)
+        if name_error := validate_name_length(OwnerName(source.name), domain):
+            errors.append(f"name: {name_error}")
+        options = parse_payload(Options, source.options, "options")
+        errors += [options] if isinstance(options, str) else validate_options(source, options)
+        try:
+            records = format_records(source.type, source)
+        except ValueError as error:
+            errors.append(f"{body_field(source.type, source)}: {error}")
+        if errors or isinstance(options, str):
+            return Item(source, name, None, adoption, "; ".join(errors))
+        desired = DesiredRecords(
+            name=name,
+            type=source.type,
+            records=tuple(DesiredRecord(value, fields) for value, fields in records.items()),
+            ttl_s=AUTO_TTL if source.ttl is None else source.ttl,
+            proxied=options.proxied is True,
+            comment=options.comment,
+            tags=None if options.tags is None else tuple(sorted(map(normalize_tag, options.tags))),
+        )
+        return Item(source, name, desired, adoption)
+
+    def diff(self, item: Item, records: Sequence[CloudflareRecord]) -> Change | None:
+        """Patch records where possible, so that a CNAME keeps its ID. A record whose type has drifted is replaced."""
+        desired: DesiredRecords = item.desired
+        spare = [record for record in records if record.type == desired.type]
+        deletes = [record.id for record in records if record.type != desired.type]
+        patches: dict[str, RecordFields] = {}
+        missing = []
+        for wanted in desired.records:
+            match = _best_match(desired, wanted, spare)
+            if match is None:
+                missing.append(wanted)
+                continue
+            spare.remove(match)
+            if not desired.matches_settings(match):
+                patches[match.id] = desired.body(wanted)
+        while spare and missing:
+            patches[spare.pop(0).id] = desired.body(missing.pop(0))
+        deletes += [record.id for record in spare]
+        request = ApiChange(tuple(sorted(deletes)), tuple(sorted(patches.items())), tuple(map(desired.body, missing)))
+        if request.size == 0:
+            return None
+        return Change(item, request, BatchSize(request.size), tuple(map(desired.fingerprint, missing)), request.deletes)
+
+    def delete(self, item: Item, records: Sequence[CloudflareRecord]) -> Change:
+        ids = tuple(sorted(record.id for record in records))
+        return Change(item, ApiChange(deletes=ids), BatchSize(len(ids)), deleted_ids=ids)
+
+    def fingerprints(self, record: CloudflareRecord) -> Sequence[str]:
+        return [_fingerprint(each, record.ttl_s, record.proxied, record.comment, record.tags) for each in record.values]
+
+    def cname_target(self, record: CloudflareRecord) -> str | None:
+        if record.type != RecordType.CNAME or not record.values:
+            return None
+        return b".".join(wire_labels(WireName(record.values[0]))).decode()
+
+    def txt_values(self, record: CloudflareRecord) -> Iterable[bytes]:
+        return record.values[:1]
+
+    def members(self, record: CloudflareRecord, candidates: Iterable[Member]) -> Members:
+        """Match the record instead of converting it, because TXT content has several readings."""
+        by_value = {member_to_value(member): member for member in candidates}
+        return {next((by_value[value] for value in record.values if value in by_value), None)}
+
+    def types_conflict(self, first: RecordType, second: RecordType) -> bool:
+        types = {first, second}
+        if RecordType.NS in types:
+            return RecordType.DS not in types
+        # Cloudflare flattens CNAMEs, so only addresses cannot share their name.
+        return RecordType.CNAME in types and not types.isdisjoint(_ADDRESS_TYPES)
+
+    def created_at(self, record: CloudflareRecord) -> datetime | None:
+        return record.created
+
+
+def _best_match(
+    desired: DesiredRecords, wanted: DesiredRecord, records: Iterable[CloudflareRecord]
+) -> CloudflareRecord | None:
+    """Find a record with the wanted value, preferring one that needs no patch."""
+    matches = [each for each in records if wanted.value in each.values]
+    return min(
+        matches,
+        key=lambda each: (not desired.matches_settings(each), each.values.index(wanted.value), each.id),
+        default=None,
+    )
+
+
+def _fingerprint(value: bytes, ttl_s: int, proxied: bool, comment: str, tags: Iterable[str]) -> str:
+    """Hash a record's value and settings. The result is persisted."""
+    content = "\0".join((value.hex(), str(ttl_s), str(proxied), comment, *tags))
+    return hashlib.sha256(content.encode()).hexdigest()[:_FINGERPRINT_DIGITS]

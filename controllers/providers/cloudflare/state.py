@@ -1,0 +1,91 @@
+"""The format of Cloudflare's state in a ZoneUnit. Malformed state is treated as absent, so it never grants ownership."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from controllers.providers.cloudflare.codec import is_valid_id
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.state import (
+    Intent,
+    RecordSetState,
+    StateFormat,
+    Stored,
+    StoredZone,
+    ZoneState,
+)
+from controllers.providers.shared.status import ProviderFields
+from kube.objects import ObjectKey
+from kube.timestamp import format_micro_time, parse_time
+
+
+class CloudflareFormat(StateFormat):
+    """Zone and record IDs are public, because users copy them into `spec.adoption`.
+
+    `ZoneState.recreate` is not stored, so a deleted zone is not created again: it would get other name servers and lose
+    its plan and settings.
+    """
+
+    def load_zone(self, stored: StoredZone) -> ZoneState:
+        zone_id, account = _as_mapping(stored.data.get("zone")).get("id"), stored.state.get("account")
+        since = _as_mapping(stored.unit_state.get("creatingZone")).get("since")
+        return ZoneState(
+            zone_id=zone_id if is_valid_id(zone_id) else None,
+            account=account if is_valid_id(account) else None,
+            creation_token=since if parse_time(since) is not None else None,
+        )
+
+    def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
+        if state.zone_id is None and state.creation_token is not None:
+            return StoredZone(unit_state={"creatingZone": {"since": state.creation_token}})
+        return StoredZone(public_data, {"account": state.account} if state.account is not None else {})
+
+    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
+        earlier_intents = _load_earlier_intents(zone.unit_state)
+        states = []
+        for item, stored in entries:
+            intent = _load_intent(_as_mapping(stored.state.get("creating"))) or earlier_intents.get(item.key)
+            states.append(RecordSetState(ids=_load_ids(stored.data), intent=intent))
+        return states
+
+    def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
+        data = {"records": [{"id": each} for each in state.ids]} if state.ids else {}
+        intent = state.intent
+        if intent is None or intent.first_attempt is None or intent.last_attempt is None:
+            return Stored(data)
+        creating = {
+            "since": format_micro_time(intent.first_attempt),
+            "last": format_micro_time(intent.last_attempt),
+            "records": list(intent.fingerprints),
+        }
+        return Stored(data, {"creating": creating})
+
+
+def _load_ids(data: ProviderFields) -> tuple[str, ...]:
+    earlier_ids = _as_list(data.get("recordIDs"))  # written by earlier versions
+    ids = [_as_mapping(each).get("id") for each in _as_list(data.get("records"))] or earlier_ids
+    return tuple(each for each in ids if isinstance(each, str) and is_valid_id(each))
+
+
+def _load_intent(fields: Mapping[str, Any]) -> Intent | None:
+    since, last = parse_time(fields.get("since")), parse_time(fields.get("last"))
+    if since is None or last is None:
+        return None
+    return Intent(tuple(map(str, _as_list(fields.get("records")))), since, last)
+
+
+def _load_earlier_intents(unit_state: ProviderFields) -> dict[ObjectKey, Intent | None]:
+    """Read the intents that earlier versions stored in the main ZoneUnit instead of with each RecordSet."""
+    return {
+        ObjectKey(str(each.get("recordSetNamespace")), str(each.get("recordSetName"))): _load_intent(each)
+        for each in map(_as_mapping, _as_list(unit_state.get("creatingRecords")))
+    }
+
+
+def _as_mapping(value: object) -> Mapping[str, Any]:
+    return value if isinstance(value, Mapping) else {}
+
+
+def _as_list(value: object) -> list[Any]:
+    return value if isinstance(value, list) else []

@@ -1,0 +1,209 @@
+"""The lifecycle's `Backend` for Route 53, and the provider's description."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Sequence
+from concurrent.futures import Executor
+from dataclasses import dataclass
+from typing import Final, cast
+
+from controllers.api.zone_unit import UnitZone
+from controllers.providers.route53.client import HostedZone, Route53Api
+from controllers.providers.route53.codec import MAX_BATCH, Route53Record, group_by_key
+from controllers.providers.route53.contract import (
+    Parameters,
+    SameNamePolicy,
+    desired_tags,
+    evaluate_parameters,
+    owner_tags,
+    parse_adopted_zone_id,
+)
+from controllers.providers.route53.errors import (
+    AccessDeniedError,
+    BatchRejectedError,
+    CallerReferenceUsedError,
+    NotFoundError,
+    RejectedError,
+)
+from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES, Route53Identity
+from controllers.providers.route53.ownership_backend import Route53Backend, delete_ownership_records
+from controllers.providers.route53.records import Route53Records
+from controllers.providers.route53.session import CredentialChain, SessionCache
+from controllers.providers.route53.state import OPERATIONS, Route53Format
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, CreationTokenUsedError
+from controllers.providers.shared.lifecycle.events import ZoneEvents
+from controllers.providers.shared.lifecycle.model import BatchLimits, Change, Listing, Receipt, RemoteZone, ZoneSearch
+from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
+from controllers.providers.shared.lifecycle.state import ZoneChange, ZoneOperation
+from controllers.runtime.recorder import EventType
+from kube.objects import ObjectKey
+from kube.ratelimit import KeyedRateLimiter
+from zonemodel.name import Fqdn
+
+COMMENT: Final = "Managed by dns-api"
+LIMITS: Final = BatchLimits(MAX_BATCH, MAX_BATCH, "1,000 values or 32,000 characters")
+NAME_IN_USE: Final = (
+    "The AWS account already has a public hosted zone with this name. Set spec.adoption.hostedZoneId to adopt it."
+)
+
+
+def describe_provider(
+    get_identity: Callable[[ObjectKey], Route53Identity | None],
+    sessions: SessionCache,
+    limiters: KeyedRateLimiter,
+    executor: Executor,
+    intervals: Intervals,
+) -> ApiProvider:
+    """Describe Route 53 to the lifecycle. All zones share the sessions, per-account rate limiters and threads."""
+
+    def connect(chain: CredentialChain, parameters: Parameters, spec: UnitZone, events: ZoneEvents) -> Backend:
+        client = Route53Api(chain, sessions, limiters.for_key(chain.spec.account_id), executor)
+        return HostedZoneBackend(client, parameters, spec, events)
+
+    return ApiProvider(
+        name="route53",
+        title="Route 53",
+        codec=Route53Records(),
+        identities=Identities(ROUTE53_IDENTITIES.kind, get_identity, lambda each: CredentialChain(each.key, each.spec)),
+        parse_parameters=evaluate_parameters,
+        adopted_zone_id=lambda spec: parse_adopted_zone_id(spec.adoption),
+        connect=connect,
+        intervals=intervals,
+        state_format=Route53Format(),
+        zone_adoption_field="spec.adoption.hostedZoneId",
+        record_adoption_field="spec.adoption.enabled",
+        unsaved_parameters=frozenset({"tags"}),
+        caches_zone=True,  # an account may send only five requests per second
+        checks_type_conflicts=False,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class HostedZoneBackend(Backend):
+    """The Route 53 requests for one Zone. The creation token is the CallerReference of CreateHostedZone."""
+
+    client: Route53Api
+    parameters: Parameters
+    spec: UnitZone
+    events: ZoneEvents
+
+    @property
+    def account_id(self) -> str:
+        return self.client.account_id
+
+    async def get_zone(self, zone_id: str) -> RemoteZone | None:
+        try:
+            return self._to_remote(await self.client.get_zone(zone_id))
+        except NotFoundError:
+            return None
+
+    async def find_zone(self, creation_token: str | None) -> ZoneSearch:
+        new_token = f"dns-api-{secrets.token_hex(16)}"
+        same_name = [zone for zone in await self.client.list_zones_by_name(self.spec.domain_name) if not zone.private]
+        for zone in same_name:
+            if zone.caller_reference == creation_token:
+                return ZoneSearch(new_token, created=await self.get_zone(zone.id))  # listings omit the name servers
+        if same_name and self.parameters.same_name_zone_policy is SameNamePolicy.DENY:
+            return ZoneSearch(new_token, conflict=NAME_IN_USE)
+        if creation_token is None:
+            return ZoneSearch(new_token, conflict=await self._check_not_tagged(same_name))
+        return ZoneSearch(new_token)
+
+    async def create_zone(self, creation_token: str) -> tuple[RemoteZone, str | None]:
+        try:
+            zone, change_id = await self.client.create_zone(self.spec.domain_name, creation_token, COMMENT)
+        except CallerReferenceUsedError as error:
+            created = (await self.find_zone(creation_token)).created
+            if created is None:
+                raise CreationTokenUsedError(error.message) from error
+            return created, None  # a delayed earlier request created it
+        self._emit_submitted(ZoneOperation.CREATE, zone.id, change_id)
+        return self._to_remote(zone), change_id
+
+    async def delete_zone(self, zone: RemoteZone) -> str | None:
+        try:
+            if (owner := self.parameters.ownership.owner) is not None:
+                await delete_ownership_records(self.client, zone.id, Fqdn(self.spec.domain_name), owner)
+            change_id = await self.client.delete_zone(zone.id)
+        except NotFoundError:
+            return None
+        self._emit_submitted(ZoneOperation.DELETE, zone.id, change_id)
+        return change_id
+
+    async def configure_zone(self, zone: RemoteZone, *, created: bool) -> None:
+        # The writers of a shared zone must not keep overwriting each other's tags.
+        overwrite = created or self.parameters.ownership.owner is None
+        try:
+            await self._sync_tags(zone.id, overwrite=overwrite)
+        except (AccessDeniedError, RejectedError) as error:
+            if created:
+                raise
+            message = (
+                f"Failed to tag hosted zone {zone.id}; check the IAM policy and the limit of 50 tags. {error.message}"
+            )
+            self.events.on_zone("Route53HostedZoneNotTagged", message, EventType.WARNING)
+
+    async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
+        observed = await self.client.list_records(zone.id)
+        return Listing([record for records in observed.values() for record in records])
+
+    async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
+        try:
+            change_id = await self.client.submit_batch(zone.id, [each for change in changes for each in change.request])
+        except BatchRejectedError as error:
+            raise ChangeRejectedError(error.rejection, error.reason, error.message) from error
+        for change in changes:
+            message = f"{change.request[-1].action} was submitted as change {change_id}."
+            self.events.on_record_set(change.item.key, "Route53RecordSetChangeSubmitted", message)
+        created_ids = {change.item.key: (change.item.desired.id,) for change in changes if change.created}
+        return Receipt(created_ids, change_id, is_proof=True)
+
+    async def is_pending(self, change_id: str) -> bool:
+        try:
+            return await self.client.is_pending(change_id)
+        except NotFoundError:  # old change IDs expire
+            return False
+
+    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> Route53Backend:
+        observed = group_by_key(cast("Sequence[Route53Record]", listing.records)) if listing is not None else None
+        return Route53Backend(self.client, zone.id, Fqdn(self.spec.domain_name), observed)
+
+    def on_zone_change_done(self, zone_id: str, change: ZoneChange) -> None:
+        message = f"{self._describe(change.operation, zone_id)} is in sync: change {change.change_id}."
+        self.events.on_zone("Route53HostedZoneChangeInSync", message)
+
+    def on_record_change_done(self, record_set: ObjectKey, change_id: str) -> None:
+        self.events.on_record_set(record_set, "Route53RecordSetChangeInSync", f"Change {change_id} is in sync.")
+
+    async def _check_not_tagged(self, same_name: Sequence[HostedZone]) -> str | None:
+        """Report a hosted zone that is tagged for this Zone, left by a lost status or an earlier Zone of that name."""
+        expected_tags = owner_tags(self.spec).items()
+        for zone in same_name:
+            if expected_tags <= (await self.client.list_tags(zone.id)).items():
+                return (
+                    f"Hosted zone {zone.id} is tagged for this Zone but is not recorded in its status. "
+                    "Set spec.adoption.hostedZoneId to adopt it."
+                )
+        return None
+
+    async def _sync_tags(self, zone_id: str, *, overwrite: bool) -> None:
+        desired, current = desired_tags(self.parameters, self.spec), await self.client.list_tags(zone_id)
+        if not overwrite:
+            desired |= current
+        await self.client.add_tags(zone_id, {key: value for key, value in desired.items() if current.get(key) != value})
+
+    def _to_remote(self, zone: HostedZone) -> RemoteZone:
+        mismatch = None
+        if zone.private:
+            mismatch = f"Hosted zone {zone.id} is private. Only public hosted zones are supported."
+        elif zone.name != self.spec.domain_name:
+            mismatch = f"The name of hosted zone {zone.id} does not match spec.domainName."
+        return RemoteZone(zone.id, zone.name_servers, LIMITS, {"hostedZoneID": zone.id}, mismatch)
+
+    def _emit_submitted(self, operation: ZoneOperation, zone_id: str, change_id: str) -> None:
+        message = f"{self._describe(operation, zone_id)} was submitted as change {change_id}."
+        self.events.on_zone("Route53HostedZoneChangeSubmitted", message)
+
+    def _describe(self, operation: ZoneOperation, zone_id: str) -> str:
+        return f"{OPERATIONS[operation]} of hosted zone {zone_id} for {self.spec.domain_name}"
