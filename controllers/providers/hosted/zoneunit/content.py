@@ -276,9 +276,9 @@ def reject_dangling_replacements(
 def _published_records(published: SnapshotEntries, restrictions: Restrictions) -> Iterator[PublishedRecord]:
     for key, entry in published.items():
         cname = entry.record.cname
-        yield key.name, key.type, cname.target if cname else None
+        yield PublishedRecord(key.name, key.type, cname.target if cname else None)
     for name in restrictions.name_servers:
-        yield name, RecordType.A, None
+        yield PublishedRecord(name, RecordType.A, None)
 
 
 @dataclass(frozen=True, slots=True)

@@ -113,6 +113,7 @@ class Backend(Protocol):
 
     async def configure_zone(self, zone: RemoteZone, *, created: bool) -> None:
         """Apply the ZoneClass's settings for the zone itself, such as tags."""
+        return
 
     async def is_pending(self, change_id: str) -> bool:
         """Return whether a change is still propagating. An unknown change is not."""
@@ -120,12 +121,15 @@ class Backend(Protocol):
 
     def on_zone_change_done(self, zone_id: str, change: ZoneChange) -> None:
         """Called when a creation or deletion has propagated."""
+        return
 
     def on_record_change_done(self, record_set: ObjectKey, change_id: str) -> None:
         """Called when a RecordSet's change has propagated."""
+        return
 
     def on_failure(self, error: ProviderError) -> None:
         """Called with the error that ended a reconcile."""
+        return
 
 
 class Parameters(Protocol):

@@ -8,16 +8,20 @@ from typing import Any
 
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import CloudflareRecord, parse_record
-from controllers.providers.cloudflare.zoneunit.plan import ItemPlan, ObservedRecords, RecordSetState, plan_item
-from controllers.providers.cloudflare.zoneunit.state import DesiredRecordSet, build_desired
+from controllers.providers.cloudflare.records import CloudflareRecords
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.plan import Plan
+from controllers.providers.shared.lifecycle.state import NO_RECORDS, RecordSetState
+from tests.controllers.providers.shared.planning import plan_all
 from zonemodel.name import Fqdn
 
 DOMAIN = Fqdn("example.com")
 NOW = datetime(2026, 11, 30, 12, 0, tzinfo=UTC)
+CODEC = CloudflareRecords()
 GRACE = timedelta(seconds=60)
 
 
-def item(kind: str, owner: str, body: dict[str, Any], **more: Any) -> DesiredRecordSet:
+def item(kind: str, owner: str, body: dict[str, Any], **more: Any) -> Item:
     found = {
         "recordSetNamespace": "team",
         "recordSetName": more.pop("claim", f"{owner}-{kind}".lower()),
@@ -28,14 +32,14 @@ def item(kind: str, owner: str, body: dict[str, Any], **more: Any) -> DesiredRec
         kind.lower(): body,
         **more,
     }
-    return build_desired(UnitRecordSet.model_validate(found), DOMAIN)
+    return CODEC.convert(UnitRecordSet.model_validate(found), DOMAIN)
 
 
-def a(owner: str, *addresses: str, **more: Any) -> DesiredRecordSet:
+def a(owner: str, *addresses: str, **more: Any) -> Item:
     return item("A", owner, {"addresses": list(addresses or ("192.0.2.1",))}, **more)
 
 
-def cname(owner: str, target: str, **more: Any) -> DesiredRecordSet:
+def cname(owner: str, target: str, **more: Any) -> Item:
     return item("CNAME", owner, {"target": target}, **more)
 
 
@@ -60,14 +64,10 @@ def record(
     )
 
 
-def observed(*records: CloudflareRecord, at: datetime = NOW) -> ObservedRecords:
-    return ObservedRecords(records, at)
-
-
 def plan(
-    of: DesiredRecordSet,
+    of: Item,
     records: Iterable[CloudflareRecord] = (),
-    known: RecordSetState = RecordSetState(),  # noqa: B008 - immutable
+    known: RecordSetState = NO_RECORDS,
     at: datetime = NOW,
-) -> ItemPlan:
-    return plan_item(of, known, observed(*records, at=at), GRACE)
+) -> Plan:
+    return plan_all(CODEC, [of], {of.key: known}, records, at)[0]

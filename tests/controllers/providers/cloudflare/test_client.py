@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 import pytest
 
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.codec import Change, name_variants, parse_name
+from controllers.providers.cloudflare.codec import ApiChange, name_variants, parse_name
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import (
     AccessDeniedError,
@@ -125,7 +125,7 @@ async def test_response_with_invalid_ids_is_rejected(
     posts = tuple({"type": "A", "name": f"h{number}.example.com", "content": "192.0.2.1"} for number in range(2))
     fake.fail(kind)
     with pytest.raises(InvalidResponseError):
-        await client.submit_batch(zone_id, Change(posts=posts))
+        await client.submit_batch(zone_id, ApiChange(posts=posts))
     fake.fail(kind)
     with pytest.raises(InvalidResponseError):
         await client.list_records(zone_id)

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from controllers.api.condition import Reason
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.route53.codec import (
     ChangeAction,
@@ -24,37 +25,30 @@ from controllers.providers.route53.contract import (
     parse_alias_target,
     parse_parameters,
 )
-from controllers.providers.route53.zoneunit.plan import (
-    ADOPTION_MISMATCH,
-    DUPLICATE,
-    HAS_ROUTING_POLICY,
-    NOT_ALLOWED,
-    NOT_FOUND,
-    NOT_OWNED,
-    ItemAction,
-    ItemPlan,
-    couple_replacements,
-    plan_items,
-)
-from controllers.providers.route53.zoneunit.state import (
-    DesiredRecordSet,
-    ProviderState,
+from controllers.providers.route53.records import Route53Records
+from controllers.providers.route53.state import Route53Format
+from controllers.providers.shared.lifecycle.model import Item
+from controllers.providers.shared.lifecycle.plan import ADOPTION_DIFFERS, DUPLICATE, NOT_ALLOWED, NOTHING_TO_ADOPT, Plan
+from controllers.providers.shared.lifecycle.state import (
+    NO_RECORDS,
+    Intent,
     RecordSetState,
+    Stored,
+    StoredZone,
     ZoneChange,
     ZoneOperation,
-    build_desired,
-    parse_provider_state,
-    parse_record_set_state,
+    ZoneState,
 )
-from kube.objects import ObjectKey
+from tests.controllers.providers.shared.planning import plan_all
 from zonemodel.name import Fqdn
 
 ZONE = "Z1"
 KEY = RecordKey("www.example.test", "A")
-OWNED = RecordSetState(ZONE, KEY)
+OWNED = RecordSetState(ZONE, (KEY.id,))
+CODEC, FORMAT = Route53Records(), Route53Format()
 
 
-def desired(name: str = "www", claim: str = "www", **more: Any) -> DesiredRecordSet:
+def desired(name: str = "www", claim: str = "www", **more: Any) -> Item:
     body = {
         "recordSetNamespace": "team",
         "recordSetName": claim,
@@ -65,42 +59,55 @@ def desired(name: str = "www", claim: str = "www", **more: Any) -> DesiredRecord
         "a": {"addresses": ["192.0.2.1"]},
         **more,
     }
-    return build_desired(UnitRecordSet.model_validate(body), Fqdn("example.test"))
+    return CODEC.convert(UnitRecordSet.model_validate(body), Fqdn("example.test"))
 
 
 def observed(*addresses: str, ttl: int = 60) -> Route53Record:
     return build_record(KEY, ttl, addresses or ("192.0.2.1",))
 
 
-def plan_one(item: DesiredRecordSet, state: RecordSetState | None = None, *found: Route53Record) -> ItemPlan:
+def plan_one(item: Item, state: RecordSetState | None = None, *found: Route53Record) -> Plan:
     states = {item.key: state} if state is not None else {}
-    return plan_items(ZONE, [item], states, {KEY: tuple(found)} if found else {})[item.key]
+    return plan_all(CODEC, [item], states, found)[0]
 
 
-def actions(plan: ItemPlan) -> list[ChangeAction]:
-    return [each.action for each in plan.changes]
+def actions(plan: Plan) -> list[ChangeAction]:
+    return [each.action for each in plan.change.request] if plan.change else []
+
+
+def is_conflict(plan: Plan) -> bool:
+    return plan.blocked is not None and plan.blocked.reason is Reason.PROVIDER_CONFLICT and plan.change is None
+
+
+def is_retained(plan: Plan) -> bool:
+    return plan.is_deleted and bool(plan.foreign)
+
+
+def load(fields: dict[str, Any]) -> RecordSetState:
+    return FORMAT.load_record_sets([(desired(), Stored(state=fields))], StoredZone())[0]
 
 
 def test_missing_record_set_is_created_with_intent() -> None:
     plan = plan_one(desired())
     assert actions(plan) == [ChangeAction.CREATE], "UPSERT could overwrite a concurrent write"
-    assert plan.pending_state is not None
-    assert plan.pending_state.intent == fingerprint(observed())
-    assert (plan.current_state, plan.final_state) == (None, OWNED)
+    assert plan.change is not None
+    assert plan.change.created == (fingerprint(observed()),)
+    assert plan.state.is_empty
 
 
 def test_intent_grants_ownership_only_of_matching_record_set() -> None:
-    intent = RecordSetState(ZONE, KEY, intent=fingerprint(observed()))
-    assert plan_one(desired(), intent, observed()).action is ItemAction.NOOP
-    assert plan_one(desired(), intent, observed("198.51.100.1")).condition == NOT_OWNED
-    assert plan_one(desired(deletionRequested=True), intent, observed("198.51.100.1")).retained
+    intent = RecordSetState(ZONE, intent=Intent((fingerprint(observed()),)))
+    assert plan_one(desired(), intent, observed()).is_done
+    assert is_conflict(plan_one(desired(), intent, observed("198.51.100.1")))
+    assert is_retained(plan_one(desired(deletionRequested=True), intent, observed("198.51.100.1")))
     assert actions(plan_one(desired(deletionRequested=True), intent, observed())) == [ChangeAction.DELETE]
 
 
 def test_drifted_record_set_is_repaired_or_deleted_as_observed() -> None:
     assert actions(plan_one(desired(), OWNED, observed(ttl=5))) == [ChangeAction.UPSERT]
     plan = plan_one(desired(deletionRequested=True), OWNED, observed("198.51.100.1", ttl=5))
-    assert plan.changes[0].record == observed("198.51.100.1", ttl=5), "DELETE must use the observed values"
+    assert plan.change is not None
+    assert plan.change.request[0].record == observed("198.51.100.1", ttl=5), "DELETE must use the observed values"
 
 
 def test_deletion_uses_observed_alias_target() -> None:
@@ -108,36 +115,36 @@ def test_deletion_uses_observed_alias_target() -> None:
     item = desired(a=None, ttl=None, options={"alias": alias}, deletionRequested=True)
     target = {"HostedZoneId": "Z8", "DNSName": "Other.test", "EvaluateTargetHealth": False}
     found = parse_record({"Name": "www.example.test.", "Type": "A", "AliasTarget": target})
-    assert plan_one(item, OWNED, found).changes[0].dump()["ResourceRecordSet"]["AliasTarget"] == target
+    change = plan_one(item, OWNED, found).change
+    assert change is not None
+    assert change.request[0].dump()["ResourceRecordSet"]["AliasTarget"] == target
 
 
 def test_record_set_recreated_after_deletion_is_not_owned() -> None:
-    done = plan_one(desired(deletionRequested=True), OWNED, observed()).final_state
-    assert done is not None
-    again = plan_one(desired(deletionRequested=True), done, observed())
-    assert (again.action, again.retained) == (ItemAction.DELETED, True)
+    stored = FORMAT.dump_record_set(desired(), RecordSetState(ZONE, change_id="C1"))
+    assert is_retained(plan_one(desired(deletionRequested=True), load(dict(stored.state)), observed()))
 
 
 def test_unowned_record_set_is_not_modified() -> None:
-    assert plan_one(desired(), None, observed()).condition == NOT_OWNED
+    assert is_conflict(plan_one(desired(), None, observed()))
     elsewhere = (
-        RecordSetState("Z2", KEY),
-        RecordSetState(ZONE, KEY._replace(name="api.example.test")),
-        RecordSetState(ZONE, KEY._replace(type="AAAA")),
+        RecordSetState("Z2", (KEY.id,)),
+        load({"hostedZoneID": ZONE, "name": "api.example.test", "type": "A"}),
+        load({"hostedZoneID": ZONE, "name": KEY.name, "type": "AAAA"}),
     )
     for state in elsewhere:
-        assert plan_one(desired(), state, observed()).condition == NOT_OWNED, "unrelated state must not grant ownership"
+        assert is_conflict(plan_one(desired(), state, observed())), "unrelated state must not grant ownership"
     gone = plan_one(desired(deletionRequested=True), None, observed())
-    assert (gone.action, gone.retained, gone.changes) == (ItemAction.DELETED, True, ())
+    assert is_retained(gone)
 
 
 def test_adoption_requires_existing_matching_record_set() -> None:
     adopting: dict[str, Any] = {"adoption": {"enabled": True}}
-    assert plan_one(desired(**adopting)).condition == NOT_FOUND
-    assert plan_one(desired(**adopting), None, observed(ttl=5)).condition == ADOPTION_MISMATCH
-    assert plan_one(desired(**adopting), None, observed()).action is ItemAction.ADOPT
+    assert plan_one(desired(**adopting)).blocked == NOTHING_TO_ADOPT
+    assert plan_one(desired(**adopting), None, observed(ttl=5)).blocked == ADOPTION_DIFFERS
+    assert plan_one(desired(**adopting), None, observed()).adopts
     assert actions(plan_one(desired(**adopting), OWNED)) == [ChangeAction.CREATE], "an owned record set is recreated"
-    assert plan_one(desired(adoption={"enabled": False}), None, observed()).condition == NOT_OWNED
+    assert is_conflict(plan_one(desired(adoption={"enabled": False}), None, observed()))
 
 
 def test_adoption_by_targets_creates_or_updates_but_never_redirects() -> None:
@@ -145,9 +152,9 @@ def test_adoption_by_targets_creates_or_updates_but_never_redirects() -> None:
     assert actions(plan_one(desired(**adopting))) == [ChangeAction.CREATE]
     assert actions(plan_one(desired(**adopting), None, observed(ttl=5))) == [ChangeAction.UPSERT]
     other = parse_record({**observed().raw, "ResourceRecords": [{"Value": "203.0.113.9"}]})
-    assert plan_one(desired(**adopting), None, other).condition == ADOPTION_MISMATCH
+    assert plan_one(desired(**adopting), None, other).blocked == ADOPTION_DIFFERS
     key = observed().key
-    item = replace(desired(**adopting), record=build_alias_record(key, "lb.test.", "Z1", evaluate_target_health=True))
+    item = replace(desired(**adopting), desired=build_alias_record(key, "lb.test.", "Z1", evaluate_target_health=True))
     for name, expected in (("dualstack.lb.test.", [ChangeAction.UPSERT]), ("dualstack.other.test.", [])):
         assert (
             actions(plan_one(item, None, build_alias_record(key, name, "Z1", evaluate_target_health=False))) == expected
@@ -155,38 +162,34 @@ def test_adoption_by_targets_creates_or_updates_but_never_redirects() -> None:
 
 
 def test_disallowed_record_set_can_only_be_deleted() -> None:
-    assert plan_one(desired(allowed=False), OWNED, observed(ttl=5)).condition == NOT_ALLOWED
-    assert plan_one(desired(allowed=False)).condition == NOT_ALLOWED
+    assert plan_one(desired(allowed=False), OWNED, observed(ttl=5)).blocked == NOT_ALLOWED
+    assert plan_one(desired(allowed=False)).blocked == NOT_ALLOWED
     assert actions(plan_one(desired(allowed=False, deletionRequested=True), OWNED, observed())) == [ChangeAction.DELETE]
 
 
 def test_record_set_replaced_by_routing_policy_is_not_modified() -> None:
     routed = [parse_record({**observed().raw, "SetIdentifier": f"s{n}", "Weight": 1}) for n in (1, 2)]
-    assert plan_one(desired(), OWNED, *routed).condition == HAS_ROUTING_POLICY
+    assert is_conflict(plan_one(desired(), OWNED, *routed))
     for found in (routed, routed[:1]):
         gone = plan_one(desired(deletionRequested=True), OWNED, *found)
-        assert (gone.action, gone.retained, gone.changes) == (ItemAction.DELETED, True, ()), (
-            "the replacement is unowned"
-        )
+        assert is_retained(gone), "the replacement is unowned"
     checked = parse_record({**observed().raw, "HealthCheckId": "h"})
     assert actions(plan_one(desired(), OWNED, checked)) == [ChangeAction.UPSERT], "an added health check is drift"
 
 
 def test_replacement_is_planned_with_deletion_of_same_name_and_type() -> None:
     old, new = desired(claim="old", deletionRequested=True), desired(claim="new")
-    found = plan_items(ZONE, [new, old], {old.key: OWNED}, {KEY: (observed(),)})
-    assert actions(found[old.key]) == [ChangeAction.DELETE]
-    assert actions(found[new.key]) == [ChangeAction.CREATE]
-    assert plan_items(ZONE, [desired(claim="first"), new], {}, {})[new.key].condition == DUPLICATE
+    found = plan_all(CODEC, [new, old], {old.key: OWNED}, [observed()])
+    assert [actions(each) for each in found] == [[ChangeAction.CREATE], [ChangeAction.DELETE]]
+    assert all(each.is_atomic for each in found)
+    assert plan_all(CODEC, [desired(claim="first"), new], {}, [])[1].blocked == DUPLICATE
 
 
 def test_invalid_replacement_cancels_the_deletion_unless_it_is_disallowed() -> None:
     old = desired(claim="old", deletionRequested=True)
     for allowed, expected in ((True, []), (False, [ChangeAction.DELETE])):
-        plans = plan_items(
-            ZONE, [desired(claim="new", ttl=None, allowed=allowed), old], {old.key: OWNED}, {KEY: (observed(),)}
-        )
-        assert actions(couple_replacements(plans, ())[old.key]) == expected
+        plans = plan_all(CODEC, [desired(claim="new", ttl=None, allowed=allowed), old], {old.key: OWNED}, [observed()])
+        assert actions(plans[1]) == expected
 
 
 def test_validation_errors_start_with_field_path() -> None:
@@ -235,19 +238,27 @@ def test_parameters_have_safe_defaults_and_report_errors() -> None:
 
 
 def test_provider_state_round_trips_and_ignores_malformed_fields() -> None:
-    change = ZoneChange(ZoneOperation.CREATE, "Z1", "C1")
-    zone_state = ProviderState(
-        "ref", "Z1", "111111111111", created=True, zone_change=change, record_changes=("C2", "C3")
-    )
-    assert parse_provider_state(zone_state.dump()) == zone_state
-    assert parse_provider_state(None) == parse_provider_state({}) == ProviderState()
-    assert (
-        parse_provider_state(
-            {"hostedZone": "Z1", "pendingHostedZoneChange": {"operation": "?"}, "pendingRecordSetChange": []}
-        )
-        == ProviderState()
-    )
-    state = RecordSetState("Z1", KEY, intent="i", change_id="C1")
-    assert parse_record_set_state(state.dump()) == state
-    assert parse_record_set_state({"hostedZoneID": "Z1"}) is None
-    assert ObjectKey("team", "www") == desired().key
+    stored = {
+        "callerReference": "ref",
+        "hostedZone": {"id": "Z1", "account": "111111111111", "created": True},
+        "pendingHostedZoneChange": {"operation": "CreateHostedZone", "hostedZoneID": "Z1", "changeID": "C1"},
+        "pendingRecordSetChange": {"changeIDs": ["C2", "C3"]},
+    }
+    state = ZoneState("Z1", "111111111111", True, "ref", ZoneChange(ZoneOperation.CREATE, "C1"), ("C2", "C3"))
+    assert FORMAT.load_zone(StoredZone(unit_state=stored)) == state
+    assert FORMAT.dump_zone(state, {}).unit_state == stored
+    malformed = {"hostedZone": "Z1", "pendingHostedZoneChange": {"operation": "?"}, "pendingRecordSetChange": []}
+    assert FORMAT.load_zone(StoredZone(unit_state=malformed)) == ZoneState()
+    owned = {"hostedZoneID": "Z1", "name": KEY.name, "type": "A"}
+    assert load(owned) == OWNED
+    for fields in (owned, {**owned, "intent": "i"}, {**owned, "intent": "nothing", "change": "C1"}):
+        assert FORMAT.dump_record_set(desired(), load(fields)).state == fields
+    assert load({"hostedZoneID": "Z1"}) == NO_RECORDS
+
+
+def test_upsert_counts_twice_against_the_limits() -> None:
+    create, update = plan_one(desired()).change, plan_one(desired(), OWNED, observed(ttl=5)).change
+    assert create is not None
+    assert update is not None
+    assert (create.size.records, create.size.characters) == (1, len("192.0.2.1"))
+    assert update.size == create.size + create.size
