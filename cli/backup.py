@@ -25,7 +25,6 @@ from controllers.api.group import (
     RECORD_SETS,
     SECRETS,
     SERVICES,
-    VERSION,
     ZONE_CLASSES,
     ZONE_UNITS,
     ZONES,
@@ -33,6 +32,7 @@ from controllers.api.group import (
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
+from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -44,8 +44,8 @@ FORMAT: Final = "dns-api-backup/1"
 # Defined here so that the command works without the extras that the controllers need.
 GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
-ROUTE53_IDENTITIES: Final = ResourceRef(f"route53.{GROUP}", VERSION, "route53identities", "Route53Identity")
-CLOUDFLARE_IDENTITIES: Final = ResourceRef(f"cloudflare.{GROUP}", VERSION, "cloudflareidentities", "CloudflareIdentity")
+IDENTITY_KINDS: Final = tuple(each.identity for each in REGISTRATIONS if each.identity is not None)
+IDENTITIES: Final = tuple(kind.ref for kind in IDENTITY_KINDS)
 ADDED_SOURCES: Final = (
     ResourceRef(GATEWAYS.group, "v1", "grpcroutes", "GRPCRoute"),
     ResourceRef(GATEWAYS.group, "v1", "tlsroutes", "TLSRoute"),
@@ -60,8 +60,7 @@ RESOURCES: Final = (
     SECRETS,
     PROVIDERS,
     ENDPOINT_PROVIDER_CAPABILITIES,
-    ROUTE53_IDENTITIES,
-    CLOUDFLARE_IDENTITIES,
+    *IDENTITIES,
     ZONE_CLASSES,
     *SOURCES,
     ENDPOINT_RECORD_SETS,
@@ -96,6 +95,21 @@ def backup_command(
     run_with_client(connect(kubeconfig, context), lambda client: _backup(client, file))
 
 
+def _referenced_secrets(objects: Objects) -> list[ObjectKey]:
+    """Return the Secrets that identities and update keys refer to."""
+    paths = {kind.ref: kind.secret_ref for kind in IDENTITY_KINDS if kind.secret_ref}
+    paths[UPDATE_KEYS] = ("secretRef",)
+    secrets = []
+    for ref, path in paths.items():
+        for key, obj in objects[ref].items():
+            reference = obj["spec"]
+            for field in path:
+                reference = reference.get(field, {})
+            if name := reference.get("name"):
+                secrets.append(ObjectKey(key.namespace, name))
+    return secrets
+
+
 async def _backup(client: Client, file: Path) -> int:
     # Claims are read again so that a ZoneUnit never refers to one that was created while the backup ran.
     for _ in range(10):
@@ -106,11 +120,9 @@ async def _backup(client: Client, file: Path) -> int:
     else:
         typer.echo("warning: the backup contains an unfinished dynamic update; check the update gateway", err=True)
     objects[SERVICES] = {key: obj for key, obj in objects[SERVICES].items() if _has_dns_annotation(obj)}
-    for key, obj in (*objects[CLOUDFLARE_IDENTITIES].items(), *objects[UPDATE_KEYS].items()):
-        if name := obj["spec"].get("accessToken", obj["spec"]).get("secretRef", {}).get("name"):
-            with suppress(NotFound):
-                secret = await client.get(SECRETS, namespace=key.namespace, name=name)
-                objects[SECRETS][ObjectKey.parse(secret)] = secret
+    for key in _referenced_secrets(objects):
+        with suppress(NotFound):
+            objects[SECRETS][key] = await client.get(SECRETS, namespace=key.namespace, name=key.name)
     objects[SECRETS] |= await _read_dnssec_keys(client, objects[ZONES].values())
     used = {key.namespace for found in objects.values() for key in found}
     objects[NAMESPACES] = {key: obj for key, obj in objects[NAMESPACES].items() if key.name in used}
@@ -162,7 +174,9 @@ def load_backup(file: Path) -> Objects:
         content = orjson.loads(file.read_bytes())
         if content["format"] != FORMAT:
             raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-        saved = {ref.kind: [] for ref in (*ADDED_SOURCES, UPDATE_KEYS, ZONE_HISTORIES)} | content["objects"]
+        saved = {ref.kind: [] for ref in (*ADDED_SOURCES, *IDENTITIES, UPDATE_KEYS, ZONE_HISTORIES)} | content[
+            "objects"
+        ]
         return {ref: {ObjectKey.parse(obj): obj for obj in saved[ref.kind]} for ref in RESOURCES}
     except (ValueError, LookupError, TypeError) as error:
         raise CommandError(f"{file} is not a valid backup ({error}); use a file from `dns-api backup`") from error

@@ -16,9 +16,8 @@ import typer
 
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, print_error, run_with_client
 from cli.backup import (
-    CLOUDFLARE_IDENTITIES,
+    IDENTITIES,
     RESOURCES,
-    ROUTE53_IDENTITIES,
     SOURCES,
     Object,
     Objects,
@@ -57,8 +56,7 @@ STEP_DOWN_S: Final = 5.0
 PROGRESS_STEP: Final = 250
 RETRY_DELAYS_S: Final = (0.1, 0.5, 2.0, 5.0)
 REPLACED: Final = (
-    ROUTE53_IDENTITIES,
-    CLOUDFLARE_IDENTITIES,
+    *IDENTITIES,
     ZONE_CLASSES,
     ENDPOINT_RECORD_SETS,
     RECORD_SETS,

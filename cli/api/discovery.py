@@ -23,10 +23,8 @@ COMPLETION_TYPES: Final = (
     "recordwithdrawalwaivers",
     "updatekeys",
     "endpointrecordsets",
-    "route53identities",
-    "cloudflareidentities",
 )
-"""Resource types offered by shell completion."""
+"""Resource types offered by shell completion, in addition to the providers' identities."""
 
 
 class ResourceMapper:
@@ -118,4 +116,7 @@ def _format_resource(kind: ApiResource) -> str:
 
 def complete_resource_type(incomplete: str) -> list[str]:
     """Complete a resource type from a static list, which avoids an API request."""
-    return [each for each in COMPLETION_TYPES if each.startswith(incomplete)]
+    from controllers.registry import REGISTRATIONS  # slow to import, and other commands do not need it
+
+    identities = [each.identity.ref.plural for each in REGISTRATIONS if each.identity is not None]
+    return [each for each in (*COMPLETION_TYPES, *identities) if each.startswith(incomplete)]

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from enum import StrEnum
 from pathlib import Path
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import dns.flags
 import dns.name
@@ -29,13 +30,22 @@ from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, p
 from cli.zone.command import SourceFlags
 from cli.zone.manifests import ManifestFormat, dump_manifests
 from cli.zone.sources import SourceZone
+from controllers.api.group import ZONE_CLASSES
 from controllers.api.meta import NamespacedRef
+from controllers.providers.shared.api import DeletionPolicy, ProviderBinding
 from ownership.errors import BackendError
 from zonemodel.name import Fqdn, to_wire, validate_domain_name
 from zonemodel.rrset import RRset, ZoneData
 from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text, read_zone_file
 
 QUERIED_TYPES: Final = tuple(dns.rdatatype.RdataType(each.code) for each in REGISTRY_TYPES)
+
+
+class Policy(StrEnum):
+    """The values of external-dns's `--policy` that have an equivalent."""
+
+    SYNC = "sync"
+    UPSERT_ONLY = "upsert-only"
 
 
 def query_names(zone: str, names: Iterable[str], affix: Affix, server: Server, timeout_s: float) -> ZoneData:
@@ -115,6 +125,15 @@ def external_dns_command(
             "--txt-wildcard-replacement", help="The label that external-dns substitutes for * in registry names."
         ),
     ] = "",
+    policy: Annotated[
+        Policy,
+        typer.Option(
+            help="The --policy value used by external-dns. upsert-only adds a ZoneClass that retains records."
+        ),
+    ] = Policy.SYNC,
+    identity: Annotated[
+        str | None, typer.Option(help="Identity for the ZoneClass of --policy upsert-only.", metavar="NAME")
+    ] = None,
     leave_to_sources: Annotated[
         bool,
         typer.Option(
@@ -152,6 +171,11 @@ def external_dns_command(
     if names and not server:
         raise typer.BadParameter("requires --server", param_hint="--name")
     domain, cloud = _parse_domain(zone), "cloudflare" if cloudflare else "route53"
+    if (policy is Policy.UPSERT_ONLY) != (identity is not None):
+        raise typer.BadParameter("--policy upsert-only and --identity must be used together")
+    if policy is Policy.UPSERT_ONLY:
+        # A class of its own, so that applying the plan does not change the policy of other zones.
+        zone_class = f"{zone_class or cloud}-upsert-only"
     affix = Affix(txt_prefix.lower(), txt_suffix.lower(), txt_wildcard.lower())
     target = ImportTarget(
         parse_object_name(zone_name or zone_object_name(domain), "--zone-name"),
@@ -176,8 +200,25 @@ def external_dns_command(
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(EXIT_ERROR) from error
     _print_summary(found)
-    typer.echo(dump_manifests(found.manifests, output_format), nl=False)
+    classes = [_retaining_class(target, parse_object_name(identity, "--identity"))] if identity is not None else []
+    typer.echo(dump_manifests([*classes, *found.manifests], output_format), nl=False)
     raise typer.Exit(EXIT_SKIPPED if found.warnings else 0)
+
+
+def _retaining_class(target: ImportTarget, identity: str) -> dict[str, Any]:
+    """Return a ZoneClass that, like `--policy=upsert-only`, leaves the records of deleted RecordSets in place."""
+    namespace = {"namespace": target.namespace} if target.namespace else {}
+    return {
+        "apiVersion": ZONE_CLASSES.api_version,
+        "kind": ZONE_CLASSES.kind,
+        "metadata": {"name": target.zone_class.name, **namespace},
+        "spec": {
+            "provider": target.provider.dump(),
+            "controllerName": ProviderBinding.for_provider(target.provider.name).controller_name,
+            "identityRef": {"name": identity},
+            "parameters": {"recordDeletionPolicy": DeletionPolicy.RETAIN.value},
+        },
+    }
 
 
 def _read_zone(

@@ -124,6 +124,8 @@ class IdentityKind:
 
     ref: ResourceRef
     reasons: Mapping[tuple[Any, Any], Iterable[str]]
+    secret_ref: tuple[str, ...] = ()
+    """The path from `spec` to the reference to a Secret in the identity's namespace, which `dns-api backup` includes."""
 
 
 @dataclass(frozen=True, slots=True)

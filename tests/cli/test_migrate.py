@@ -84,6 +84,15 @@ def test_zone_adoption_matches_the_provider_schema(zone_file: str, provider: str
     assert set(zone["spec"]["adoption"]) == set(schema["required"])
 
 
+def test_upsert_only_policy_adds_a_class_that_retains_records(zone_file: str) -> None:
+    arguments = ("--plan", "--zone-file", zone_file, "--policy", "upsert-only")
+    assert run(*arguments).exit_code == 2
+    zone_class, zone, *_ = yaml.safe_load_all(run(*arguments, "--identity", "aws", "-n", "dns").stdout)
+    assert zone_class["metadata"] == {"name": zone["spec"]["zoneClassRef"]["name"], "namespace": "dns"}
+    assert zone_class["spec"]["identityRef"] == {"name": "aws"}
+    assert zone_class["spec"]["parameters"] == {"recordDeletionPolicy": "Retain"}
+
+
 def test_skipped_records_are_reported_with_reasons(zone_file: str) -> None:
     result = run("--plan", "--zone-file", zone_file)
     assert result.exit_code == 3

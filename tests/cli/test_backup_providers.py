@@ -1,0 +1,43 @@
+"""A provider's registration is all that `dns-api backup` needs to save its identities."""
+
+from __future__ import annotations
+
+import runpy
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import orjson
+import pytest
+
+from cli import backup
+from controllers.api.group import SECRETS
+from controllers.providers.registration import IdentityKind
+from controllers.registry import REGISTRATIONS
+from kube.objects import ObjectKey, ResourceRef
+
+PENS = ResourceRef("notebook.test", "v1alpha1", "pens", "Pen")
+PEN = {"metadata": {"namespace": "team", "name": "pen"}, "spec": {"ink": {"secretRef": {"name": "ink"}}}}
+SECRET = {"metadata": {"namespace": "team", "name": "ink"}}
+
+
+class Api:
+    """An API server that has one Pen and its Secret."""
+
+    async def get(self, ref: ResourceRef, *, namespace: str, name: str) -> dict[str, Any]:
+        assert (ref, namespace, name) == (SECRETS, "team", "ink")
+        return SECRET
+
+
+async def test_identities_of_a_new_provider_are_saved(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    notebook = replace(REGISTRATIONS[0], name="notebook", identity=IdentityKind(PENS, {}, ("ink", "secretRef")))
+    monkeypatch.setattr("controllers.registry.REGISTRATIONS", (*REGISTRATIONS, notebook))
+    save = runpy.run_path(backup.__file__)["_backup"]  # a copy of the module that sees the new registration
+
+    async def read_objects(client: Api, refs: list[ResourceRef]) -> backup.Objects:
+        return {ref: {ObjectKey("team", "pen"): PEN} if ref == PENS else {} for ref in refs}
+
+    save.__globals__["read_objects"] = read_objects
+    await save(Api(), tmp_path / "backup")
+    saved = orjson.loads((tmp_path / "backup").read_bytes())["objects"]
+    assert (saved["Pen"], saved["Secret"]) == ([PEN], [SECRET])
