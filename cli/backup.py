@@ -29,10 +29,10 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
+from controllers.api.identities import IDENTITY_SECRET_REFS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
-from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -44,8 +44,7 @@ FORMAT: Final = "dns-api-backup/1"
 # Defined here so that the command works without the extras that the controllers need.
 GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
-IDENTITY_KINDS: Final = tuple(each.identity for each in REGISTRATIONS if each.identity is not None)
-IDENTITIES: Final = tuple(kind.ref for kind in IDENTITY_KINDS)
+IDENTITIES: Final = tuple(IDENTITY_SECRET_REFS)
 ADDED_SOURCES: Final = (
     ResourceRef(GATEWAYS.group, "v1", "grpcroutes", "GRPCRoute"),
     ResourceRef(GATEWAYS.group, "v1", "tlsroutes", "TLSRoute"),
@@ -97,8 +96,8 @@ def backup_command(
 
 def _referenced_secrets(objects: Objects) -> list[ObjectKey]:
     """Return the Secrets that identities and update keys refer to."""
-    paths = {kind.ref: kind.secret_ref for kind in IDENTITY_KINDS if kind.secret_ref}
-    paths[UPDATE_KEYS] = ("secretRef",)
+    paths = {ref: path for ref, path in IDENTITY_SECRET_REFS.items() if path}
+    paths[UPDATE_KEYS] = ["secretRef"]
     secrets = []
     for ref, path in paths.items():
         for key, obj in objects[ref].items():

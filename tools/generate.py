@@ -7,6 +7,7 @@ from pathlib import Path
 
 from tools.chart import CHART, KUSTOMIZE, ROOT
 from tools.chart_files import chart_files
+from tools.identity_list import render_identities
 from tools.json_schemas import schema_files
 from tools.kustomization import kustomize_files
 from tools.runbook import render_page
@@ -21,6 +22,7 @@ def files() -> Iterator[tuple[Path, str]]:
     for name, text in schema_files():
         yield ROOT / "schemas" / name, text
     yield ROOT / "docs" / "runbooks.md", render_page()
+    yield ROOT / "controllers" / "api" / "identities.py", render_identities()
 
 
 def write() -> None:

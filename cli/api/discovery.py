@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from cli.api.connection import CommandError
+from controllers.api.identities import IDENTITY_SECRET_REFS
 from kube.client import Client
 from kube.discovery import ApiResource, Discovery
 
@@ -23,8 +24,9 @@ COMPLETION_TYPES: Final = (
     "recordwithdrawalwaivers",
     "updatekeys",
     "endpointrecordsets",
+    *(ref.plural for ref in IDENTITY_SECRET_REFS),
 )
-"""Resource types offered by shell completion, in addition to the providers' identities."""
+"""Resource types offered by shell completion."""
 
 
 class ResourceMapper:
@@ -116,7 +118,4 @@ def _format_resource(kind: ApiResource) -> str:
 
 def complete_resource_type(incomplete: str) -> list[str]:
     """Complete a resource type from a static list, which avoids an API request."""
-    from controllers.registry import REGISTRATIONS  # slow to import, and other commands do not need it
-
-    identities = [each.identity.ref.plural for each in REGISTRATIONS if each.identity is not None]
-    return [each for each in (*COMPLETION_TYPES, *identities) if each.startswith(incomplete)]
+    return [each for each in COMPLETION_TYPES if each.startswith(incomplete)]

@@ -15,6 +15,7 @@ from controllers.api.group import SECRETS
 from controllers.providers.registration import IdentityKind
 from controllers.registry import REGISTRATIONS
 from kube.objects import ObjectKey, ResourceRef
+from tools.identity_list import render_identities
 
 PENS = ResourceRef("notebook.test", "v1alpha1", "pens", "Pen")
 PEN = {"metadata": {"namespace": "team", "name": "pen"}, "spec": {"ink": {"secretRef": {"name": "ink"}}}}
@@ -31,7 +32,10 @@ class Api:
 
 async def test_identities_of_a_new_provider_are_saved(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     notebook = replace(REGISTRATIONS[0], name="notebook", identity=IdentityKind(PENS, {}, ("ink", "secretRef")))
-    monkeypatch.setattr("controllers.registry.REGISTRATIONS", (*REGISTRATIONS, notebook))
+    monkeypatch.setattr("tools.identity_list.REGISTRATIONS", (*REGISTRATIONS, notebook))
+    (tmp_path / "identities.py").write_text(render_identities(), encoding="utf-8")
+    generated = runpy.run_path(str(tmp_path / "identities.py"))["IDENTITY_SECRET_REFS"]
+    monkeypatch.setattr("controllers.api.identities.IDENTITY_SECRET_REFS", generated)
     save = runpy.run_path(backup.__file__)["_backup"]  # a copy of the module that sees the new registration
 
     async def read_objects(client: Api, refs: list[ResourceRef]) -> backup.Objects:
