@@ -5,6 +5,7 @@ from __future__ import annotations
 import runpy
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import orjson
@@ -28,6 +29,9 @@ class Api:
     async def get(self, ref: ResourceRef, *, namespace: str, name: str) -> dict[str, Any]:
         assert (ref, namespace, name) == (SECRETS, "team", "ink")
         return SECRET
+
+    async def list(self, ref: ResourceRef, **_: object) -> SimpleNamespace:
+        return SimpleNamespace(items=[])
 
 
 async def test_identities_of_a_new_provider_are_saved(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
