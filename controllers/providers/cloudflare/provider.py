@@ -8,10 +8,9 @@ from contextlib import asynccontextmanager, closing
 from controllers.providers.cloudflare.backend import describe_provider
 from controllers.providers.cloudflare.config import CloudflareConfig
 from controllers.providers.cloudflare.identity.controller import setup_identity_controller
-from controllers.providers.cloudflare.session import AccountRegistry
+from controllers.providers.cloudflare.session import AccountRegistry, CloudflareInformers
 from controllers.providers.cloudflare.zoneclass.controller import setup_zone_class_controller
 from controllers.providers.cloudflare.zoneunit.controller import setup_zone_unit_controller
-from controllers.providers.cloudflare.zoneunit.state import CloudflareInformers
 from controllers.providers.registration import AttachedProvider, ProviderContext, RunningProvider
 from controllers.runtime.controller import Watches
 

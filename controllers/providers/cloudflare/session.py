@@ -4,12 +4,21 @@ from __future__ import annotations
 
 import base64
 import binascii
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count
+from typing import Final
 
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.client import CloudflareClient
-from controllers.providers.cloudflare.identity.resource import IdentityReason, SecretKeyRef
+from controllers.providers.cloudflare.identity.resource import (
+    CLOUDFLARE_IDENTITIES,
+    CloudflareIdentity,
+    IdentityReason,
+    SecretKeyRef,
+    parse_identity,
+)
+from controllers.providers.registration import ProviderContext
 from controllers.runtime.controller import Channel
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
@@ -116,3 +125,26 @@ class AccountRegistry:
         if account is not None:
             self._retired.append(account.client)
         return account is not None
+
+
+IDENTITIES_BY_SECRET: Final = "cloudflare/secret"
+"""Index of CloudflareIdentities by referenced Secret."""
+
+
+@dataclass(frozen=True, slots=True)
+class CloudflareInformers:
+    """Provider-specific informers, run by the manager."""
+
+    identities: Informer[CloudflareIdentity]
+    secrets: Informer[ObjectMeta]
+
+    @classmethod
+    def create(cls, context: ProviderContext) -> CloudflareInformers:
+        """Create the informers and their indexes."""
+        identities = Informer(context.client, CLOUDFLARE_IDENTITIES, parse_identity)
+        identities.add_index(IDENTITIES_BY_SECRET, _index_by_secret)
+        return cls(identities, secret_informer(context.client))
+
+
+def _index_by_secret(identity: CloudflareIdentity) -> Iterator[ObjectKey]:
+    yield ObjectKey(identity.meta.namespace, identity.spec.access_token.secret_ref.name)

@@ -33,9 +33,15 @@ from controllers.providers.cloudflare.identity.resource import (
     IdentityReason,
     TokenStatus,
 )
-from controllers.providers.cloudflare.session import AccountRegistry, ApiToken, MissingToken, read_token
+from controllers.providers.cloudflare.session import (
+    IDENTITIES_BY_SECRET,
+    AccountRegistry,
+    ApiToken,
+    CloudflareInformers,
+    MissingToken,
+    read_token,
+)
 from controllers.providers.cloudflare.webhook import validate_spec
-from controllers.providers.cloudflare.zoneunit.state import IDENTITIES_BY_SECRET, CloudflareInformers
 from controllers.providers.shared.api import READY
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.credential_schedule import CredentialCheck, CredentialSchedule
