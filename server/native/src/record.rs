@@ -7,11 +7,26 @@ use crate::name::leading_name;
 
 pub const A: u16 = 1;
 pub const NS: u16 = 2;
+pub const MD: u16 = 3;
+pub const MF: u16 = 4;
 pub const CNAME: u16 = 5;
 pub const SOA: u16 = 6;
+pub const MB: u16 = 7;
+pub const MG: u16 = 8;
+pub const MR: u16 = 9;
+pub const PTR: u16 = 12;
+pub const MINFO: u16 = 14;
 pub const MX: u16 = 15;
+pub const RP: u16 = 17;
+pub const AFSDB: u16 = 18;
+pub const RT: u16 = 21;
+pub const SIG: u16 = 24;
+pub const PX: u16 = 26;
 pub const AAAA: u16 = 28;
+pub const NXT: u16 = 30;
 pub const SRV: u16 = 33;
+pub const NAPTR: u16 = 35;
+pub const KX: u16 = 36;
 pub const DNAME: u16 = 39;
 pub const OPT: u16 = 41;
 pub const DS: u16 = 43;
@@ -23,12 +38,14 @@ pub const SVCB: u16 = 64;
 pub const HTTPS: u16 = 65;
 pub const ANY: u16 = 255;
 
+const CLASS_IN: u16 = 1;
+
 /// Returns the offset and number of the compressible names in a type's RDATA (RFC 3597 section 4).
 pub fn compressible_names(rdtype: u16) -> Option<(usize, usize)> {
     match rdtype {
-        2..=5 | 7..=9 | 12 => Some((0, 1)),
-        6 | 14 => Some((0, 2)),
-        15 => Some((2, 1)),
+        NS | MD | MF | CNAME | MB | MG | MR | PTR => Some((0, 1)),
+        SOA | MINFO => Some((0, 2)),
+        MX => Some((2, 1)),
         _ => None,
     }
 }
@@ -47,13 +64,13 @@ pub fn has_valid_names(rdtype: u16, rdata: &[u8]) -> bool {
 /// Returns the RDATA with its names in lowercase (RFC 4034 section 6.2).
 pub fn canonical(rdtype: u16, rdata: &[u8]) -> Cow<'_, [u8]> {
     let names = match rdtype {
-        17 => Some((0, 2)),
-        18 | 21 | 36 => Some((2, 1)),
-        24 | RRSIG => Some((18, 1)),
-        26 => Some((2, 2)),
-        30 | DNAME => Some((0, 1)),
+        RP => Some((0, 2)),
+        AFSDB | RT | KX => Some((2, 1)),
+        SIG | RRSIG => Some((18, 1)),
+        PX => Some((2, 2)),
+        NXT | DNAME => Some((0, 1)),
         SRV => Some((6, 1)),
-        35 => (0..3).try_fold(4, |pos, _| Some(pos + 1 + usize::from(*rdata.get(pos)?))).map(|pos| (pos, 1)),
+        NAPTR => (0..3).try_fold(4, |pos, _| Some(pos + 1 + usize::from(*rdata.get(pos)?))).map(|pos| (pos, 1)),
         _ => compressible_names(rdtype),
     };
     let names = names.and_then(|(start, count)| Some(start..skip_names(rdata, start, count)?)).unwrap_or(0..0);
@@ -75,7 +92,7 @@ pub trait RecordWriter {
     /// Writes the type, class IN, TTL, RDLENGTH and RDATA. `rdata` must be uncompressed.
     fn put_after_owner(&mut self, rdtype: u16, ttl_s: u32, rdata: &[u8]) {
         let body = self.body();
-        let fields = [rdtype, 1, (ttl_s >> 16) as u16, ttl_s as u16, rdata.len() as u16];
+        let fields = [rdtype, CLASS_IN, (ttl_s >> 16) as u16, ttl_s as u16, rdata.len() as u16];
         body.extend_from_slice(fields.map(u16::to_be_bytes).as_flattened());
         match compressible_names(rdtype) {
             Some((prefix_len, names)) => self.put_rdata(rdata, prefix_len, names),

@@ -306,7 +306,7 @@ impl Worker {
 }
 
 fn networks(prefixes: Vec<(Vec<u8>, u32)>) -> Box<[Network]> {
-    prefixes.into_iter().map(|(address, bits)| Network(address.into(), bits)).collect()
+    prefixes.into_iter().map(|(address, prefix_bits)| Network { address: address.into(), prefix_bits }).collect()
 }
 
 fn take(count: &AtomicU64) -> u64 {

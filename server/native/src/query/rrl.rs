@@ -19,8 +19,11 @@ pub enum RrlAction {
     Drop,
 }
 
-/// A network address and prefix length.
-pub struct Network(pub Box<[u8]>, pub u32);
+/// An IPv4 or IPv6 network.
+pub struct Network {
+    pub address: Box<[u8]>,
+    pub prefix_bits: u32,
+}
 
 impl Network {
     pub fn contains_ip(&self, address: IpAddr) -> bool {
@@ -31,10 +34,10 @@ impl Network {
     }
 
     fn contains(&self, address: &[u8]) -> bool {
-        let (full_bytes, rest) = ((self.1 / 8) as usize, self.1 % 8);
-        self.0.len() == address.len()
-            && self.0[..full_bytes] == address[..full_bytes]
-            && (rest == 0 || (self.0[full_bytes] ^ address[full_bytes]) >> (8 - rest) == 0)
+        let (full_bytes, rest) = ((self.prefix_bits / 8) as usize, self.prefix_bits % 8);
+        self.address.len() == address.len()
+            && self.address[..full_bytes] == address[..full_bytes]
+            && (rest == 0 || (self.address[full_bytes] ^ address[full_bytes]) >> (8 - rest) == 0)
     }
 }
 
@@ -177,15 +180,28 @@ fn tag(key: u64, second: u32) -> u64 {
     (key >> (COUNT_BITS + SECOND_BITS) << (COUNT_BITS + SECOND_BITS)) | (second << COUNT_BITS)
 }
 
-/// Classifies a response as answer, NODATA, referral, NXDOMAIN or error.
+/// The kinds of response that are limited separately.
+enum ResponseKind {
+    Answer,
+    NoData,
+    Referral,
+    NxDomain,
+    Error,
+}
+
+/// Returns the number of a response's `ResponseKind`.
 fn response_kind(reply: &[u8]) -> u64 {
-    match reply[3] & 0xF {
-        0 if reply[6] != 0 || reply[7] != 0 => 0,
-        0 if reply[2] & 0x04 != 0 => 1,
-        0 => 2,
-        3 => 3,
-        _ => 4,
-    }
+    const NOERROR: u8 = 0;
+    const NXDOMAIN: u8 = 3;
+    const AUTHORITATIVE: u8 = 0x04;
+    let kind = match reply[3] & 0xF {
+        NOERROR if reply[6] != 0 || reply[7] != 0 => ResponseKind::Answer,
+        NOERROR if reply[2] & AUTHORITATIVE != 0 => ResponseKind::NoData,
+        NOERROR => ResponseKind::Referral,
+        NXDOMAIN => ResponseKind::NxDomain,
+        _ => ResponseKind::Error,
+    };
+    kind as u64
 }
 
 #[cfg(test)]
@@ -196,7 +212,7 @@ mod tests {
     const NXDOMAIN: [u8; 12] = [0, 0, 0x84, 3, 0, 1, 0, 0, 0, 1, 0, 0];
 
     fn limiter(slip: u32) -> Limiter {
-        let loopback = Network(Box::new([127, 0, 0, 0]), 8);
+        let loopback = Network { address: Box::new([127, 0, 0, 0]), prefix_bits: 8 };
         Limiter::new(100, slip, 1, (3, 7), Box::new([loopback]), 7)
     }
 

@@ -205,8 +205,8 @@ impl Nodes {
     /// Looks up a lowercase name.
     pub fn get(&self, name: &[u8]) -> Option<Node<'_>> {
         let hash = hash(name);
-        let candidates = entries(self.segments.get(hash), hash).take_while(|entry| entry.0 == hash);
-        candidates.map(|entry| Node::decode(entry.1)).find(|node| is_same(node.name, name))
+        let candidates = entries(self.segments.get(hash), hash).take_while(|(other, _)| *other == hash);
+        candidates.map(|(_, encoded)| Node::decode(encoded)).find(|node| is_same(node.name, name))
     }
 
     /// Adds or replaces a node, or removes it if it has neither data nor children.
@@ -216,9 +216,9 @@ impl Nodes {
         let mut nodes = Vec::with_capacity(2 * MAX_SEGMENT_NODES);
         nodes.extend(entries(&segment, 0).map(|(hash, bytes)| (hash, Node::decode(bytes))));
         self.len -= nodes.len();
-        nodes.retain(|other| other.0 != hash || other.1.name != node.name);
+        nodes.retain(|(other_hash, other)| *other_hash != hash || other.name != node.name);
         if node.children > 0 || !node.data.is_empty() {
-            nodes.insert(nodes.partition_point(|other| other.0 < hash), (hash, node));
+            nodes.insert(nodes.partition_point(|(other_hash, _)| *other_hash < hash), (hash, node));
         }
         self.segments.set(hash, Arc::default());
         nodes.into_iter().for_each(|(hash, node)| writer.push(self, hash, node));
@@ -240,7 +240,7 @@ impl Nodes {
                 .get(page)?
                 .iter()
                 .flat_map(|segment| entries(segment, 0))
-                .map(|entry| Node::decode(entry.1)),
+                .map(|(_, encoded)| Node::decode(encoded)),
         )
     }
 }

@@ -16,8 +16,8 @@ pub fn read_record(packet: &[u8], mut pos: usize, (owner, rdtype, ttl_s, rdata):
     *ttl_s = u32::from_be_bytes(ttl);
     pos += 10;
     let packet = packet.get(..pos + usize::from(u16::from_be_bytes([high, low])))?;
-    let layout = LAYOUTS.iter().find(|layout| layout.1 == *rdtype)?;
-    for field in layout.2 {
+    let layout = LAYOUTS.iter().find(|layout| layout.rdtype == *rdtype)?;
+    for field in layout.fields {
         let rest = &packet[pos..];
         let length = match field {
             Name => {

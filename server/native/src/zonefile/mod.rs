@@ -132,17 +132,17 @@ impl<Sink: FnMut(&Record<'_>)> Reader<'_, Sink> {
                 token => break Layout::named(token)?,
             }
         };
-        if layout.1 == SOA && self.origin.is_none() {
+        if layout.rdtype == SOA && self.origin.is_none() {
             self.set_origin(owner?)?;
         }
         layout.parse(fields.as_slice(), self.origin.as_deref(), &mut self.rdata)?;
         let (default_s, last_s, minimum_s) = &mut self.ttls;
         *last_s = ttl_s.or(*last_s);
-        if layout.1 == SOA {
+        if layout.rdtype == SOA {
             *minimum_s = Some(u32::from_be_bytes(*self.rdata.last_chunk()?).min(MAX_TTL_S));
         }
         let ttl_s = ttl_s.or(*default_s).or(*last_s).or(*minimum_s)?;
-        (self.sink)(&Record { owner: &self.owner, rdtype: layout.1, ttl_s, rdata: &self.rdata, rrset_id: 0 });
+        (self.sink)(&Record { owner: &self.owner, rdtype: layout.rdtype, ttl_s, rdata: &self.rdata, rrset_id: 0 });
         Some(())
     }
 

@@ -34,55 +34,63 @@ pub enum Field {
 }
 
 /// A record type's mnemonic, code and fields.
-pub struct Layout(pub &'static str, pub u16, pub &'static [Field]);
+pub struct Layout {
+    pub mnemonic: &'static str,
+    pub rdtype: u16,
+    pub fields: &'static [Field],
+}
 
 pub const LAYOUTS: &[Layout] = &[
-    Layout("A", 1, &[Ipv4]),
-    Layout("NS", 2, &[Name]),
-    Layout("CNAME", 5, &[Name]),
-    Layout("SOA", 6, &[Name, Name, U32, Ttl, Ttl, Ttl, Ttl]),
-    Layout("PTR", 12, &[Name]),
-    Layout("HINFO", 13, &[Text, Text]),
-    Layout("MX", 15, &[U16, Name]),
-    Layout("TXT", 16, &[Texts]),
-    Layout("RP", 17, &[Name, Name]),
-    Layout("AAAA", 28, &[Ipv6]),
-    Layout("SRV", 33, &[U16, U16, U16, Name]),
-    Layout("NAPTR", 35, &[U16, U16, Text, Text, Text, Name]),
-    Layout("DNAME", 39, &[Name]),
-    Layout("DS", 43, &[U16, U8, U8, Hex]),
-    Layout("SSHFP", 44, &[U8, U8, Hex]),
-    Layout("RRSIG", 46, &[Type, U8, U8, Ttl, Time, Time, U16, Name, Base64]),
-    Layout("NSEC", 47, &[UncompressedName, Bitmap]),
-    Layout("DNSKEY", 48, &[U16, U8, U8, Base64]),
-    Layout("DHCID", 49, &[Base64]),
-    Layout("NSEC3", 50, &[U8, U8, U16, Salt, Hash, Bitmap]),
-    Layout("NSEC3PARAM", 51, &[U8, U8, U16, Salt]),
-    Layout("TLSA", 52, &[U8, U8, U8, Hex]),
-    Layout("SMIMEA", 53, &[U8, U8, U8, Hex]),
-    Layout("CDS", 59, &[U16, U8, U8, Hex]),
-    Layout("CDNSKEY", 60, &[U16, U8, U8, Base64]),
-    Layout("OPENPGPKEY", 61, &[Base64]),
-    Layout("SVCB", 64, &[U16, UncompressedName, Params]),
-    Layout("HTTPS", 65, &[U16, UncompressedName, Params]),
-    Layout("SPF", 99, &[Texts]),
-    Layout("URI", 256, &[U16, U16, Octets]),
-    Layout("CAA", 257, &[U8, Text, Octets]),
+    Layout::new("A", 1, &[Ipv4]),
+    Layout::new("NS", 2, &[Name]),
+    Layout::new("CNAME", 5, &[Name]),
+    Layout::new("SOA", 6, &[Name, Name, U32, Ttl, Ttl, Ttl, Ttl]),
+    Layout::new("PTR", 12, &[Name]),
+    Layout::new("HINFO", 13, &[Text, Text]),
+    Layout::new("MX", 15, &[U16, Name]),
+    Layout::new("TXT", 16, &[Texts]),
+    Layout::new("RP", 17, &[Name, Name]),
+    Layout::new("AAAA", 28, &[Ipv6]),
+    Layout::new("SRV", 33, &[U16, U16, U16, Name]),
+    Layout::new("NAPTR", 35, &[U16, U16, Text, Text, Text, Name]),
+    Layout::new("DNAME", 39, &[Name]),
+    Layout::new("DS", 43, &[U16, U8, U8, Hex]),
+    Layout::new("SSHFP", 44, &[U8, U8, Hex]),
+    Layout::new("RRSIG", 46, &[Type, U8, U8, Ttl, Time, Time, U16, Name, Base64]),
+    Layout::new("NSEC", 47, &[UncompressedName, Bitmap]),
+    Layout::new("DNSKEY", 48, &[U16, U8, U8, Base64]),
+    Layout::new("DHCID", 49, &[Base64]),
+    Layout::new("NSEC3", 50, &[U8, U8, U16, Salt, Hash, Bitmap]),
+    Layout::new("NSEC3PARAM", 51, &[U8, U8, U16, Salt]),
+    Layout::new("TLSA", 52, &[U8, U8, U8, Hex]),
+    Layout::new("SMIMEA", 53, &[U8, U8, U8, Hex]),
+    Layout::new("CDS", 59, &[U16, U8, U8, Hex]),
+    Layout::new("CDNSKEY", 60, &[U16, U8, U8, Base64]),
+    Layout::new("OPENPGPKEY", 61, &[Base64]),
+    Layout::new("SVCB", 64, &[U16, UncompressedName, Params]),
+    Layout::new("HTTPS", 65, &[U16, UncompressedName, Params]),
+    Layout::new("SPF", 99, &[Texts]),
+    Layout::new("URI", 256, &[U16, U16, Octets]),
+    Layout::new("CAA", 257, &[U8, Text, Octets]),
 ];
 
 /// Service parameter names, indexed by key (RFC 9460 section 14.3.2).
 const PARAMS: [&str; 8] = ["mandatory", "alpn", "no-default-alpn", "port", "ipv4hint", "ech", "ipv6hint", "dohpath"];
 
 impl Layout {
+    const fn new(mnemonic: &'static str, rdtype: u16, fields: &'static [Field]) -> Self {
+        Self { mnemonic, rdtype, fields }
+    }
+
     pub fn named(mnemonic: &[u8]) -> Option<&'static Layout> {
-        LAYOUTS.iter().find(|layout| mnemonic.eq_ignore_ascii_case(layout.0.as_bytes()))
+        LAYOUTS.iter().find(|layout| mnemonic.eq_ignore_ascii_case(layout.mnemonic.as_bytes()))
     }
 
     /// Replaces `out` with the wire format of `tokens`.
     pub fn parse(&self, mut tokens: &[&[u8]], origin: Option<&[u8]>, out: &mut Vec<u8>) -> Option<()> {
         out.clear();
         (unquote(tokens.first()?) != b"\\#").then_some(())?;
-        for field in self.2 {
+        for field in self.fields {
             let count = if matches!(field, Texts | Hex | Base64 | Bitmap | Params) { tokens.len() } else { 1 };
             put_field(*field, tokens.get(..count)?, origin, out)?;
             tokens = &tokens[count..];
@@ -92,7 +100,7 @@ impl Layout {
 
     /// Checks the constraints between fields, such as the length of each type of digest.
     pub fn has_valid_values(&self, rdata: &[u8]) -> bool {
-        match self.0 {
+        match self.mnemonic {
             "DS" | "CDS" => matches!((rdata[3], rdata.len() - 4), (1, 20) | (2, 32) | (4, 48)),
             "SSHFP" => matches!((rdata[1], rdata.len() - 2), (1, 20) | (2, 32)),
             "TLSA" | "SMIMEA" => matches!((rdata[2], rdata.len() - 3), (0, _) | (1, 32) | (2, 64)),
@@ -111,7 +119,7 @@ fn put_field(field: Field, tokens: &[&[u8]], origin: Option<&[u8]>, out: &mut Ve
         U32 => out.extend(parse_number::<u32>(token)?.to_be_bytes()),
         Ttl => out.extend(parse_ttl(token)?.to_be_bytes()),
         Time => out.extend(parse_time(token)?.to_be_bytes()),
-        Type => out.extend(Layout::named(token)?.1.to_be_bytes()),
+        Type => out.extend(Layout::named(token)?.rdtype.to_be_bytes()),
         Ipv4 => out.extend(parse::<Ipv4Addr>(token)?.octets()),
         Ipv6 => out.extend(parse::<Ipv6Addr>(token)?.octets()),
         Name | UncompressedName => put_name(token, origin, out)?,
@@ -146,7 +154,7 @@ fn put_decoded(encoding: &Encoding, text: &[u8], out: &mut Vec<u8>) -> Option<()
 fn put_bitmap(tokens: &[&[u8]], out: &mut Vec<u8>) -> Option<()> {
     let mut windows = [[0u8; 32]; 2];
     for token in tokens {
-        let [window, bit] = Layout::named(token)?.1.to_be_bytes().map(usize::from);
+        let [window, bit] = Layout::named(token)?.rdtype.to_be_bytes().map(usize::from);
         windows.get_mut(window)?[bit / 8] |= 0x80 >> (bit % 8);
     }
     for (window, bits) in (0..).zip(&windows) {

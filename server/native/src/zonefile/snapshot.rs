@@ -12,16 +12,16 @@ type RRset = (Vec<u8>, u16, u32, Vec<Vec<u8>>);
 pub fn read_line(line: &[u8], origin: &[u8]) -> Option<RRset> {
     let set: Value = serde_json::from_slice(line).ok()?;
     let kind = set["type"].as_str()?;
-    let layout = Layout::named(kind.as_bytes()).filter(|layout| layout.0 == kind)?;
+    let layout = Layout::named(kind.as_bytes()).filter(|layout| layout.mnemonic == kind)?;
     let ttl_s = u32::try_from(set["ttl"].as_u64()?).ok().filter(|seconds| *seconds <= MAX_TTL_S)?;
     let mut owner = Vec::new();
     put_name(if set["name"] == "@" { "@" } else { plain_word(&set["name"])? }.as_bytes(), Some(origin), &mut owner)?;
 
     let body = &set[kind.to_ascii_lowercase()];
-    let single = |value: &Value| parse_text(layout, &format_field(layout.2[0], value)?);
+    let single = |value: &Value| parse_text(layout, &format_field(layout.fields[0], value)?);
     let records = |keys: &[&str]| {
         map_list(&body["records"], |record| {
-            let fields = keys.iter().zip(layout.2).map(|(key, field)| format_field(*field, &record[key]));
+            let fields = keys.iter().zip(layout.fields).map(|(key, field)| format_field(*field, &record[key]));
             parse_text(layout, &fields.collect::<Option<Vec<_>>>()?.join(" "))
         })
     };
@@ -43,7 +43,8 @@ pub fn read_line(line: &[u8], origin: &[u8]) -> Option<RRset> {
         "NAPTR" => records(&["order", "preference", "flags", "service", "regexp", "replacement"]),
         _ => None,
     }?;
-    (set.as_object()?.len() == 4).then_some((owner, layout.1, ttl_s, rdatas)) // Only one body is allowed.
+    (set.as_object()?.len() == 4).then_some((owner, layout.rdtype, ttl_s, rdatas))
+    // Only one body is allowed.
 }
 
 fn map_list(list: &Value, parse: impl Fn(&Value) -> Option<Vec<u8>>) -> Option<Vec<Vec<u8>>> {
