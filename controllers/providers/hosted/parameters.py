@@ -257,9 +257,7 @@ def in_zone_name_servers(header: ZoneHeader) -> frozenset[OwnerName]:
 def without_addresses(header: ZoneHeader, owners: Container[str]) -> ZoneHeader:
     """Return a copy of the header without the addresses of the name servers at `owners`."""
     servers = tuple(
-        NameServer(name=server.name)
-        if server.addresses and relative_to(Fqdn(server.name), header.domain_name) in owners
-        else server
+        NameServer(name=server.name) if relative_to(Fqdn(server.name), header.domain_name) in owners else server
         for server in header.name_servers
     )
     return replace(header, name_servers=servers)

@@ -59,7 +59,9 @@ class LoadedZone:
                 prefix = owner_fqdn(name, domain).removesuffix(owner_fqdn(OwnerName(above), domain))
                 return f"{prefix}{target}"  # RFC 6672 section 2.2
         cname = self.entries.get(RecordKey(self._matching_owner(name), RecordType.CNAME))
-        return cname.record.cname.target if cname and cname.record.cname else None
+        if cname is None or cname.record.cname is None:
+            return None
+        return cname.record.cname.target
 
     def addresses(self, name: OwnerName, record_type: RecordType) -> Lookup:
         owner = self._matching_owner(name)

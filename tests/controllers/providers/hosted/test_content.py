@@ -9,6 +9,8 @@ import pytest
 
 from controllers.providers.hosted.zoneunit.content import (
     MAX_TYPES_PER_NAME,
+    CnameReplacementFinder,
+    ContentCache,
     Disposition,
     Restrictions,
     build_content,
@@ -271,3 +273,18 @@ def test_only_the_highest_types_fail_at_a_crowded_name() -> None:
         f"t{codes[-1]}": Disposition.TOO_MANY_TYPES
     }
     assert len(content.entries) == MAX_TYPES_PER_NAME + 1
+
+
+@pytest.mark.parametrize(("held", "rebuilt"), [(True, True), (False, False)])
+def test_new_published_entries_rebuild_only_held_names(held: bool, rebuilt: bool) -> None:
+    cache, parts, published = ContentCache(OPEN), (build_items(item("www", allowed=not held)),), entries_of(item("www"))
+    first = cache.update(parts, published)
+    assert cache.update(parts, published) is first
+    assert (cache.update(parts, {}) is not first) is rebuilt
+
+
+@pytest.mark.parametrize(
+    ("other", "found"), [(typed("CNAME"), True), (typed("A"), False), (typed("CNAME", deletionRequested=True), False)]
+)
+def test_only_an_active_cname_can_be_a_dangling_replacement(other: dict[str, Any], found: bool) -> None:
+    assert CnameReplacementFinder().has_any((build_items(item("www", deletionRequested=True), other),)) is found

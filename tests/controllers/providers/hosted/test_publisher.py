@@ -283,3 +283,24 @@ async def test_replacement_continues_the_serial_and_records_of_a_terminating_zon
     zone.overrides = {"conflicting_zones": (replace(terminating, manifest=renewed),)}
     await zone.publish(item("www", "invalid"))
     assert zone.serial == START_S + 9006
+
+
+async def test_replacement_adopts_the_records_of_a_zone_that_terminates_later(zone: Publishing) -> None:
+    await zone.publish(WWW)
+    old = zone.store.objects["old"] = zone.store.objects.pop("zone")
+    old["metadata"]["name"] = "old"
+    replaced = replace(manifest(**old["spec"]), meta=replace(manifest().meta, name="old"))
+    terminating = unit(name="old", deletionTimestamp="2026-11-30T12:00:00Z")
+    zone.overrides = {"conflicting_zones": (ConflictingZone(terminating, zone_class(), replaced),)}
+    zone.cache.history = SnapshotHistory()
+    await zone.publish(BLOCKED)
+    assert zone.names() == {"www"}
+
+
+async def test_new_keys_sign_the_zone_again(zone: Publishing) -> None:
+    zone.use_new_keys()
+    await zone.publish(WWW)
+    digest = zone.manifest["spec"]["digest"]
+    zone.use_new_keys()
+    await zone.publish(WWW)
+    assert zone.manifest["spec"]["digest"] != digest

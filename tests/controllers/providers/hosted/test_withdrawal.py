@@ -152,6 +152,12 @@ def test_address_that_the_zone_class_adds_overrides_clean_answers() -> None:
     assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=60) == ("False", "StillPublished")
 
 
+def test_lagging_server_that_serves_the_address_is_evidence() -> None:
+    scenario = Scenario()
+    scenario.behind = ("pod-a",)
+    assert scenario.observe(SERVED, NXDOMAIN) == ("False", "StillPublished")
+
+
 def test_nothing_is_verified_before_the_first_snapshot() -> None:
     scenario = Scenario()
     scenario.history = SnapshotHistory()
