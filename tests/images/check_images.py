@@ -29,8 +29,8 @@ ENTER = """
 root=$1 volume=$2 user=$3; shift 3
 mount --bind -o ro "$root" "$root"
 mount --bind -o ro "$volume" "$root/mnt"
-if [ -d "$volume/data" ]; then
-    mount --bind "$volume/data" "$root/var/lib/dns-api"
+if [ -d "$volume/volume" ]; then
+    mount --bind "$volume/volume" "$root/var/lib/dns-api"
     mount --bind "$volume/tmp" "$root/tmp"
 fi
 mount --rbind /dev "$root/dev"
@@ -43,7 +43,7 @@ exec setpriv --no-new-privs chroot --userspec="$user" --groups= "$root" "$@"
 class Image:
     """A mounted image, its OCI configuration, and a directory that its processes see as /mnt.
 
-    If that directory contains `data` and `tmp`, they are the writable volumes of compose.yaml.
+    If that directory contains `volume` and `tmp`, they are the writable volumes of compose.yaml.
     """
 
     root: Path
@@ -142,7 +142,7 @@ def test_compose_service_keeps_its_zones_in_the_volume(image: Image) -> None:
     service = yaml.safe_load(text)["services"]["dns-api"]
     assert [each.partition(":")[2] for each in service["volumes"]] == list(image.config["Volumes"])
     # A container engine initializes a new volume from the image.
-    subprocess.run(["cp", "-a", image.root / "var/lib/dns-api", image.volume / "data"], check=True)
+    subprocess.run(["cp", "-a", image.root / "var/lib/dns-api", image.volume / "volume"], check=True)
     subprocess.run(["install", "-d", "-m", "1777", image.volume / "tmp"], check=True)
     image.config["Cmd"] = [*service["command"], "--api=127.0.0.1:0"]
 

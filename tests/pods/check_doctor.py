@@ -7,7 +7,7 @@ from typing import Final
 
 import pytest
 
-from tests.cluster.site import HostedDomain, Site, collection_path, object_path, wait_until
+from tests.cluster.site import HostedDomain, Site, object_path, wait_until
 from tests.pods.cluster import Cluster, memory_limit_bytes
 
 pytestmark = pytest.mark.usefixtures("no_restarts")
@@ -42,10 +42,11 @@ def test_memory_does_not_grow_with_the_record_sets(cluster: Cluster, site: Site,
     # These are as large in total as 10,000 ordinary RecordSets, and much faster to create.
     records = [domain.record(f"bulk-{number}", "A", "192.0.2.1") for number in range(600)]
     for each in records:
-        each["metadata"] |= {"labels": {"test": "bulk"}, "annotations": {"example.com/note": "x" * 40_000}}
+        each["metadata"] |= {"annotations": {"example.com/note": "x" * 40_000}}
         site.api.create(each)
     after_mib = int(cluster.exec(pod, "python", "-c", RUN_DOCTOR))
-    site.api.send("DELETE", f"{collection_path(records[0])}?labelSelector=test%3Dbulk")
+    for each in records:
+        site.api.delete(each)
     wait_until(lambda: not site.api.exists(object_path(records[-1])), "the RecordSets to be deleted")
 
     print(f"Peak resident memory: {before_mib} MiB, then {after_mib} MiB")

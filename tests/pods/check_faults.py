@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import pytest
 
 from tests.cluster.site import ApiError, Site, condition, grant, object_path, wait_until
@@ -18,6 +20,26 @@ def withholds_a_zone(cluster: Cluster, pod: Manifest) -> bool:
         return False
 
 
+def delete_without_admission(site: Site, path: str) -> None:
+    """Delete a HostedZone while no manager runs, as `webhook.failurePolicy=Ignore` allows."""
+
+    def set_failure_policy(policy: str) -> None:
+        patch = {"webhooks": [{"name": "hostedzones.validate.hosted.dns.appthrust.io", "failurePolicy": policy}]}
+        configuration = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/dns-api"
+        site.api.send("PATCH", configuration, patch, "application/strategic-merge-patch+json")
+
+    def is_deleted() -> bool:
+        with suppress(ApiError):  # The API server has not loaded the new policy yet.
+            site.api.send("DELETE", path)
+        return not site.api.exists(path)
+
+    set_failure_policy("Ignore")
+    try:
+        wait_until(is_deleted, "the page to be deleted", 60)
+    finally:
+        set_failure_policy("Fail")
+
+
 def test_missing_page_pauses_a_rollout_until_it_is_repaired(cluster: Cluster, site: Site) -> None:
     domain = site.new_domain()
     texts = (domain.record(f"text-{number}", "TXT", "x" * 3000) for number in range(8))  # Too large to be inline.
@@ -31,7 +53,7 @@ def test_missing_page_pauses_a_rollout_until_it_is_repaired(cluster: Cluster, si
     try:
         hosted_zones = f"/apis/hosted.dns.appthrust.io/v1alpha1/namespaces/{domain.namespace}/hostedzones"
         page = next(page for each in site.api.get(hosted_zones)["items"] for page in each["spec"].get("pages", ()))
-        site.api.send("DELETE", f"{hosted_zones}/{page['name']}")
+        delete_without_admission(site, f"{hosted_zones}/{page['name']}")
         cluster.start_rollout("server")
 
         wait_until(lambda: any(withholds_a_zone(cluster, pod) for pod in new_pods()), "a new pod to withhold the zone")
