@@ -37,17 +37,12 @@ def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedR
 
     `published` is read only if some CNAME replaces records, which is rare.
     """
-    deleted = {(item.name, item.type) for item in items if item.deletion_requested}
-    written = [item for item in items if item.allowed and not item.deletion_requested]
-    vacated_names = {name for name, _ in deleted}
-    candidates = [item for item in written if item.name in vacated_names and _points_into_zone(item, domain)]
+    candidates = _replacing_cnames(items, domain)
     if not candidates:
         return set()
 
     old: _Targets = {(name, kind): target for name, kind, target in published if name is not None}
-    new: _Targets = {key: target for key, target in old.items() if key not in deleted}
-    for item in written:
-        new[item.name, item.type] = item.cname.target if item.cname else None
+    new = _apply(items, old)
     before, after = _Zone(old, domain), _Zone(new, domain)
     all_types = {kind for _, kind in (*old, *new)}
 
@@ -60,6 +55,26 @@ def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedR
         if before.resolves(item.name, types) and not after.resolves(item.name, types):
             dangling.add(item.key)
     return dangling
+
+
+def _replacing_cnames(items: Sequence[UnitRecordSet], domain: Fqdn) -> list[UnitRecordSet]:
+    """Return the CNAMEs that point into the zone from a name whose records are being deleted."""
+    vacated_names = {item.name for item in items if item.deletion_requested}
+    written = filter(_is_written, items)
+    return [item for item in written if item.name in vacated_names and _points_into_zone(item, domain)]
+
+
+def _apply(items: Sequence[UnitRecordSet], old: _Targets) -> _Targets:
+    """Return the record sets as they will be once the items are applied."""
+    deleted = {(item.name, item.type) for item in items if item.deletion_requested}
+    new = {key: target for key, target in old.items() if key not in deleted}
+    for item in filter(_is_written, items):
+        new[item.name, item.type] = item.cname.target if item.cname else None
+    return new
+
+
+def _is_written(item: UnitRecordSet) -> bool:
+    return item.allowed and not item.deletion_requested
 
 
 def _points_into_zone(item: UnitRecordSet, domain: Fqdn) -> bool:
