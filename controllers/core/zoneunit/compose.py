@@ -272,6 +272,12 @@ def _compose_terminating(
     change_set, blocked = _apply_guard(draft, cache)
     if blocked or (owners and not is_ready_to_switch(draft)):
         return replace(_finish_deletions(draft, None), change_set=change_set, blocked=blocked, held=held)
+    return _compose_unit_deletion(zone, draft, zone_deleting)
+
+
+def _compose_unit_deletion(zone: Zone, draft: Draft, zone_deleting: ConditionResult) -> Composition:
+    """Delete the ZoneUnits. The Zone, and RecordSets that still have an item, are released once they are gone."""
+    inputs, current = draft.inputs, draft.stored
     results: Results = {}
     if inputs.units or has_only_foreign_finalizers(zone.meta):
         # Otherwise the Zone is about to disappear, and the next reconcile reports it as missing.

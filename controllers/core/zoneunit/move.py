@@ -44,11 +44,17 @@ def find_replacement_zone(
         # The owner intends a move, so a misspelled or missing Zone must not turn it into a deletion.
         return ReplacementZone(ObjectKey(namespace, name), {}, None) if name else None
     key = min(candidates, key=lambda other: (other.meta.creation_timestamp, other.key)).key
+    return _read_replacement(informers, zone, key, record_sets_of(key))
+
+
+def _read_replacement(
+    informers: CoreInformers, zone: Zone, key: ObjectKey, record_sets: Iterable[RecordSet]
+) -> ReplacementZone:
     items = (item for unit in informers.zone_units.by_index(ZONE_INDEX, key) for item in unit.spec.record_sets)
     stored = _types_by_name(item for item in items if not item.deletion_requested)
     # Anyone can create a RecordSet that is never admitted, so only the two Zones' owners can delay a deletion with one.
     owners = (zone.meta.namespace, key.namespace)
-    claims = (claim for claim in record_sets_of(key) if claim.meta.namespace in owners and not claim.deleting)
+    claims = (claim for claim in record_sets if claim.meta.namespace in owners and not claim.deleting)
     return ReplacementZone(key, stored, _types_by_name(claim.spec for claim in claims))
 
 
