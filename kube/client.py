@@ -5,22 +5,28 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
-from contextlib import nullcontext
+from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Self, TypedDict, Unpack
+from weakref import WeakValueDictionary
 
 from kube import errors
-from kube.errors import KubeError, Unavailable
-from kube.objects import ObjectKey, ResourceRef, dump_json, parse_json
+from kube.decoding import UNREADABLE_REASON, Document, UnreadableObject, decode_document, salvage
+from kube.errors import KubeError, ResponseTooLarge, Unavailable, Unreadable
+from kube.objects import ObjectKey, ResourceRef, dump_json
 from kube.transport import ClientConfig, ConfigLoader, Transport, WarningHandler
 
 if TYPE_CHECKING:
     from structlog.typing import FilteringBoundLogger
 
 
-MAX_WATCH_LINE_BYTES: Final = 16 * 1024 * 1024
+MAX_WATCH_LINE_BYTES: Final = 24 * 1024 * 1024
+"""More than the largest object: requests are limited to 3 MiB, and JSON escapes can take six bytes per character."""
+MAX_PAGE_BYTES: Final = 4 * 1024 * 1024
+"""The largest list page with more than one object. Decoding can take 20 times as much memory."""
 
 
 class WatchEventType(StrEnum):
@@ -32,7 +38,10 @@ class WatchEventType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class WatchEvent:
-    """A watch event. In a BOOKMARK, only the object's `metadata.resourceVersion` is meaningful."""
+    """A watch event. In a BOOKMARK, only the object's `metadata.resourceVersion` is meaningful.
+
+    `object` can be an UnreadableObject.
+    """
 
     type: WatchEventType
     object: dict[str, Any]
@@ -76,11 +85,16 @@ class LineSplitter:
 _EVENT_TYPES: Final[Mapping[str, WatchEventType]] = {kind.value: kind for kind in WatchEventType}
 
 
-def parse_watch_event(line: bytes) -> WatchEvent:
-    """Parse one line of a watch. Raises the KubeError in an ERROR event, or Unavailable for a malformed line."""
+def parse_watch_event(line: bytes, repair: Callable[[Any], Any] = salvage) -> WatchEvent:
+    """Parse one line of a watch. `repair` is applied to an object that may be unreadable.
+
+    Raises the KubeError in an ERROR event, or Unavailable for a malformed line.
+    """
     try:
-        event = parse_json(line)
-        name, obj = event["type"], event["object"]
+        event = decode_document(line)
+        name, obj = event.value["type"], event.value["object"]
+        if not event.intact:
+            obj = repair(obj)
         if (kind := _EVENT_TYPES.get(name)) is not None:
             obj["metadata"]["resourceVersion"]  # Raises KeyError if this required field is missing.
             return WatchEvent(kind, obj)
@@ -139,6 +153,8 @@ _MERGE_PATCH: Final = "application/merge-patch+json"
 _APPLY_PATCH: Final = "application/apply-patch+yaml"
 _TABLE: Final = f"application/json;as=Table;v=v1;g=meta.k8s.io,{_JSON}"
 _WATCH_GRACE_S: Final = 15.0
+MAX_WRITES_PER_NAMESPACE: Final = 32
+_PAGE_SHRINK_FACTOR: Final = 4
 
 
 class PropagationPolicy(StrEnum):
@@ -167,10 +183,14 @@ class WriteOptions(TypedDict, total=False):
 
 @dataclass(frozen=True, slots=True)
 class ObjectList:
-    """A consistent list of objects and the resourceVersion from which to watch."""
+    """A consistent list of objects and the resourceVersion from which to watch.
+
+    The objects in `unreadable` exist too. The client has named each of them in a warning.
+    """
 
     items: list[dict[str, Any]]
     resource_version: str
+    unreadable: Sequence[UnreadableObject] = ()
 
 
 class Client:
@@ -178,6 +198,9 @@ class Client:
 
     `namespace` is empty for cluster-scoped resources and for lists across all namespaces. Methods that take an
     object read the namespace and name from its metadata. `max_requests` limits concurrent requests other than watches.
+
+    Writes to one namespace can use only a few of the `connections`. Admission can hold up a tenant's objects, and
+    that must leave connections for other namespaces and for the Lease.
     """
 
     def __init__(
@@ -185,7 +208,7 @@ class Client:
         config: ClientConfig | ConfigLoader,
         *,
         field_manager: str = "dns-api",
-        connections: int = 64,
+        connections: int = 128,
         max_requests: int | None = None,
         timeout_s: float = 30.0,
         warn: WarningHandler | None = None,
@@ -194,6 +217,7 @@ class Client:
         self._field_manager = field_manager
         self._connections = connections
         self._request_limit = asyncio.Semaphore(max_requests) if max_requests else nullcontext()
+        self._write_limits: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._timeout_s = timeout_s
         self._warn = warn
         self._transport: Transport | None = None
@@ -231,17 +255,19 @@ class Client:
     async def get(
         self, ref: ResourceRef, *, name: str, namespace: str = "", subresource: str | None = None
     ) -> dict[str, Any]:
-        """Get an object. Raises NotFound."""
+        """Get an object. Raises NotFound or Unreadable."""
         return await self._send("GET", ref.path(namespace, name, subresource), {})
 
     async def list(self, ref: ResourceRef, **options: Unpack[ListOptions]) -> ObjectList:
         """List all objects in pages of `limit`. Raises Gone if the continue token expires."""
         items: list[dict[str, Any]] = []
+        unreadable: list[UnreadableObject] = []
         version = ""
         async for page in self.list_pages(ref, **options):
             items += page.items
+            unreadable += page.unreadable
             version = page.resource_version
-        return ObjectList(items, version)
+        return ObjectList(items, version, unreadable)
 
     async def list_pages(
         self,
@@ -252,17 +278,60 @@ class Client:
         field_selector: str | None = None,
         limit: int = 500,
     ) -> AsyncGenerator[ObjectList]:
-        """Yield the pages of a list, always at least one. A `limit` of 0 disables pagination."""
-        query = _build_query(
-            labelSelector=label_selector, fieldSelector=field_selector, limit=str(limit) if limit else None
-        )
+        """Yield the pages of a list, always at least one.
+
+        A page has at most `limit` objects, and fewer if they would exceed MAX_PAGE_BYTES. The API cannot limit a page by
+        size, so an oversized one is abandoned and requested again with fewer objects. A `limit` of 0 disables pagination.
+        """
+        path = ref.path(namespace)
+        query = _build_query(labelSelector=label_selector, fieldSelector=field_selector)
+        page_limit = limit
         while True:
-            response = await self._send("GET", ref.path(namespace), query)
-            metadata = response["metadata"]
-            yield ObjectList(response.get("items") or [], metadata["resourceVersion"])
-            if not metadata.get("continue"):
+            if limit:
+                query["limit"] = str(page_limit)
+            try:
+                body = await self._request("GET", path, query, max_bytes=MAX_PAGE_BYTES if page_limit > 1 else None)
+            except ResponseTooLarge:
+                page_limit = max(page_limit // _PAGE_SHRINK_FACTOR, 1)
+                continue
+            page, token = self._decode_page(ref, body)
+            yield page
+            if not token:
                 return
-            query["continue"] = metadata["continue"]
+            query["continue"] = token
+            if len(body) < MAX_PAGE_BYTES // _PAGE_SHRINK_FACTOR:
+                page_limit = min(page_limit * 2, limit)
+
+    def _decode_page(self, ref: ResourceRef, body: bytes) -> tuple[ObjectList, str | None]:
+        """Return a list page and its continue token."""
+        response = _decode_response(body)
+        metadata = response.value["metadata"]
+        items = response.value.get("items") or []
+        unreadable = []
+        if not response.intact:
+            salvaged = [self._salvage(ref.kind, item) for item in items]
+            items = [item for item in salvaged if not isinstance(item, UnreadableObject)]
+            unreadable = [item for item in salvaged if isinstance(item, UnreadableObject)]
+        return ObjectList(items, metadata["resourceVersion"], unreadable), metadata.get("continue")
+
+    def _salvage(self, kind: str, obj: Any) -> Any:
+        """Return what can be read of an object, and name the object in a warning if that is not all of it."""
+        try:
+            if isinstance(obj, dict) and obj.get("kind") == "Table":  # Each row has the metadata of its object.
+                rows = [{**row, "object": self._salvage(kind, row.get("object"))} for row in obj.get("rows") or ()]
+                return {**obj, "rows": rows}
+            salvaged = salvage(obj)
+            if salvaged is obj:
+                return obj
+            key = ObjectKey.parse(salvaged)
+        except ValueError as error:
+            raise Unavailable(f"the response cannot be read: {UNREADABLE_REASON}") from error
+        if isinstance(salvaged, UnreadableObject):
+            warning = f"{kind} {key} is skipped: {UNREADABLE_REASON}. Correct or delete it."
+        else:
+            warning = f"metadata.managedFields of {kind} {key} is ignored: {UNREADABLE_REASON}. Set it to [{{}}]."
+        self._require_transport().warn(warning)
+        return salvaged
 
     async def get_table(
         self,
@@ -275,7 +344,9 @@ class Client:
     ) -> dict[str, Any]:
         """Get an object or collection as a meta.k8s.io/v1 Table. Servers without Table support return it as is."""
         query = _build_query(labelSelector=label_selector, fieldSelector=field_selector)
-        return await self._send("GET", ref.path(namespace, name), query, accept=_TABLE)
+        response = _decode_response(await self._request("GET", ref.path(namespace, name), query, accept=_TABLE))
+        table: dict[str, Any] = response.value if response.intact else self._salvage(ref.kind, response.value)
+        return table
 
     async def create(self, ref: ResourceRef, obj: Manifest, **options: Unpack[WriteOptions]) -> dict[str, Any]:
         """Create an object. Raises AlreadyExists, Invalid, Forbidden or TooLarge, or NotFound for a missing namespace."""
@@ -382,6 +453,7 @@ class Client:
         )
         limit_s = timeout_s + _WATCH_GRACE_S
         splitter = LineSplitter()
+        repair = partial(self._salvage, ref.kind)
         async with self._require_transport().stream(
             ref.path(namespace),
             query,
@@ -393,7 +465,7 @@ class Client:
                 on_open()
             async for chunk in chunks:
                 for line in splitter.feed(chunk):
-                    yield parse_watch_event(line)
+                    yield parse_watch_event(line, repair)
 
     async def _write(
         self,
@@ -430,8 +502,29 @@ class Client:
         media_type: str | None = None,
         accept: str | None = None,
     ) -> dict[str, Any]:
-        async with self._request_limit:
-            response = await self._require_transport().request(
+        response = _decode_response(await self._request(method, path, query, body, media_type, accept))
+        obj: dict[str, Any] = response.value
+        if response.intact:
+            return obj
+        kind = str(obj.get("kind") or "object")
+        salvaged: dict[str, Any] = self._salvage(kind, obj)
+        if isinstance(salvaged, UnreadableObject) and method != "DELETE":
+            raise Unreadable(f"{kind} {ObjectKey.parse(salvaged)} cannot be read: {UNREADABLE_REASON}. Delete it.")
+        return salvaged
+
+    async def _request(
+        self,
+        method: str,
+        path: str,
+        query: Mapping[str, str],
+        body: object = None,
+        media_type: str | None = None,
+        accept: str | None = None,
+        *,
+        max_bytes: int | None = None,
+    ) -> bytes:
+        async with self._write_limit(method, path), self._request_limit:
+            return await self._require_transport().request(
                 method,
                 path,
                 query,
@@ -439,8 +532,14 @@ class Client:
                 body=None if media_type is None else dump_json(body),
                 media_type=media_type,
                 accept=accept,
+                max_bytes=max_bytes,
             )
-        return _decode_response(response)
+
+    def _write_limit(self, method: str, path: str) -> AbstractAsyncContextManager[object]:
+        namespace = path.partition("/namespaces/")[2].partition("/")[0]
+        if method == "GET" or not namespace:
+            return nullcontext()
+        return self._write_limits.setdefault(namespace, asyncio.Semaphore(MAX_WRITES_PER_NAMESPACE))
 
     def _require_transport(self) -> Transport:
         if self._transport is None:
@@ -452,11 +551,11 @@ def _build_query(**parameters: str | None) -> dict[str, str]:
     return {name: value for name, value in parameters.items() if value is not None}
 
 
-def _decode_response(body: bytes) -> dict[str, Any]:
+def _decode_response(body: bytes) -> Document:
     try:
-        response = parse_json(body)
+        response = decode_document(body)
     except ValueError as error:
         raise Unavailable(f"response is not valid JSON: {body[:60]!r}") from error
-    if not isinstance(response, dict):
-        raise Unavailable(f"response must be a JSON object, got {type(response).__name__}")
+    if not isinstance(response.value, dict):
+        raise Unavailable(f"response must be a JSON object, got {type(response.value).__name__}")
     return response

@@ -90,6 +90,14 @@ class Invalid(KubeError):
     """422: validation failed. `causes` lists the field errors."""
 
 
+class Unreadable(KubeError):
+    """The object exists, but its JSON cannot be used safely. See kube/decoding.py."""
+
+
+class ResponseTooLarge(KubeError):
+    """The response exceeds the size that the caller is prepared to read."""
+
+
 class RetryableError(KubeError):
     """The base class for transient errors."""
 

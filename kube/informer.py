@@ -19,7 +19,9 @@ import structlog
 
 from kube import metrics
 from kube.client import Client, WatchEvent, WatchEventType
+from kube.decoding import UNREADABLE_REASON, UnreadableObject
 from kube.errors import Gone, KubeError, ResourceNotServed, Unavailable
+from kube.fairness import TimeSlice
 from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import Backoff
 
@@ -147,7 +149,7 @@ _log = structlog.get_logger(__name__)
 EventHandler = Callable[[Change[T]], None]
 
 _BACKOFF: Final = Backoff(first_s=0.1, base_s=0.2, cap_s=10.0)
-_DECODE_BATCH_SIZE: Final = 100
+_MAX_PROBLEM_CHARS: Final = 500
 _MIN_STABLE_WATCH_S: Final = 1.0
 PERSISTENT_AFTER_S: Final = 10.0
 
@@ -366,10 +368,7 @@ class Informer(Generic[T]):
 
     async def _relist(self) -> None:
         """Fetch a full list, then replace the cache atomically."""
-        try:
-            listing, version, undecodable = await self._list_all(self._policy.page_limit)
-        except Gone:  # The continue token expired, so retry without pagination.
-            listing, version, undecodable = await self._list_all(0)
+        listing, version, undecodable = await self._list_all(self._policy.page_limit)
         rolled_back = _is_older(version, self._latest_version) or any(
             _is_older(entry.version.resource_version, cached.resource_version)
             for key, entry in listing.items()
@@ -395,11 +394,11 @@ class Informer(Generic[T]):
         listing: dict[ObjectKey, CacheEntry[T] | None] = {}
         undecodable: dict[ObjectKey, str] = {}
         version = ""
+        time_slice = TimeSlice()
         async with aclosing(self._client.list_pages(self._ref, limit=limit, **self._list_options)) as pages:
             async for page in pages:
-                for index, obj in enumerate(page.items):
-                    if index % _DECODE_BATCH_SIZE == 0:
-                        await asyncio.sleep(0)  # Yield to the event loop.
+                for obj in (*page.items, *page.unreadable):
+                    await time_slice.yield_if_spent()
                     key, object_version = self._identify(obj)
                     listing[key] = None
                     if self._store.version(key) == object_version:
@@ -423,9 +422,11 @@ class Informer(Generic[T]):
             on_open=self._on_watch_open,
             **self._list_options,
         )
+        time_slice = TimeSlice()
         async with aclosing(events):
             async for event in events:
                 self._handle_event(event)
+                await time_slice.yield_if_spent()
 
     def _on_watch_open(self) -> None:
         self._record_contact()
@@ -471,13 +472,18 @@ class Informer(Generic[T]):
 
     def _decode_entry(self, key: ObjectKey, version: ObjectVersion, obj: Mapping[str, Any]) -> CacheEntry[T] | str:
         """Return the decoded entry, or an error message."""
+        if isinstance(obj, UnreadableObject):
+            return self._report_undecodable(key, UNREADABLE_REASON)
         try:
             return self._store.build_entry(self._decode(obj), version)
-        # A decoder can raise any of these for an object with an unexpected structure.
-        except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError) as error:
-            metrics.DECODE_ERRORS.labels(self._resource).inc()
-            self._log.error("cannot decode object; keeping its last valid version", key=str(key), error=str(error))
-            return str(error) or type(error).__name__
+        except Exception as error:  # noqa: BLE001 - whatever one object provokes, it must not stop the watch
+            return self._report_undecodable(key, str(error) or type(error).__name__)
+
+    def _report_undecodable(self, key: ObjectKey, problem: str) -> str:
+        problem = problem[:_MAX_PROBLEM_CHARS]
+        metrics.DECODE_ERRORS.labels(self._resource).inc()
+        self._log.error("cannot decode object; keeping its last valid version", key=str(key), error=problem)
+        return problem
 
     def _notify_handlers(self, change: Change[T]) -> None:
         for handler in tuple(self._handlers):

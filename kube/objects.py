@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -72,16 +73,52 @@ SpecManagers = tuple[tuple[str, tuple[str, ...]], ...]
 """Field managers and the top-level spec fields in which they own a value, latest writer first."""
 
 
-def _parse_spec_managers(entries: list[dict[str, Any]], values: Any) -> SpecManagers:
+USED_ANNOTATION_DOMAINS: Final = ("dns.appthrust.io", "external-dns.alpha.kubernetes.io", "external-dns.kubernetes.io")
+"""The domains, with their subdomains, of the annotations that dns-api reads."""
+_USED_ANNOTATION: Final = re.compile(
+    rf"(?:[^/]+\.)?(?:{'|'.join(map(re.escape, USED_ANNOTATION_DOMAINS))})/|kubernetes\.io/ingress\.class$"
+)
+MAX_METADATA_ENTRIES: Final = 512
+"""The most labels, used annotations, finalizers or owners of an object. Each takes far more memory than its text."""
+_MAX_SPEC_MANAGERS: Final = 16
+
+
+def _select_used_annotations(annotations: Mapping[str, str]) -> Mapping[str, str]:
+    return {name: value for name, value in annotations.items() if _USED_ANNOTATION.match(name)}
+
+
+def find_oversized_metadata(metadata: Mapping[str, Any]) -> str | None:
+    """Describe the first field of `metadata` that has more than MAX_METADATA_ENTRIES entries, or return None."""
+    for name in ("labels", "annotations", "finalizers", "ownerReferences"):
+        entries = metadata.get(name)
+        if not isinstance(entries, (dict, list)) or len(entries) <= MAX_METADATA_ENTRIES:
+            continue
+        if isinstance(entries, dict) and name == "annotations":
+            entries = _select_used_annotations(entries)
+        if len(entries) > MAX_METADATA_ENTRIES:
+            return f"metadata.{name}: must have at most {MAX_METADATA_ENTRIES} entries, got {len(entries)}"
+    return None
+
+
+def _parse_spec_managers(entries: list[dict[str, Any]], spec: Any) -> SpecManagers:
     found = []
     for entry in entries:
-        if spec := (entry.get("fieldsV1") or {}).get("f:spec"):
-            # A manager that has lost all values in an object can still own the object itself.
-            fields = tuple(
-                [name[2:] for name, owned in spec.items() if owned or not isinstance(values.get(name[2:]), dict)]
-            )
-            found.append((entry.get("time") or "", entry.get("manager") or "", fields))
-    return _intern(tuple([each[1:] for each in sorted(found, reverse=True)]))
+        if owned := (entry.get("fieldsV1") or {}).get("f:spec"):
+            found.append((entry.get("time") or "", entry.get("manager") or "", _list_owned_fields(owned, spec)))
+    latest = sorted(found, reverse=True)[:_MAX_SPEC_MANAGERS]
+    return _intern(tuple([(manager, fields) for _, manager, fields in latest]))
+
+
+def _list_owned_fields(owned: Mapping[str, Any], spec: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the fields of `spec` in which a manager owns a value. A client can list any number of others."""
+    fields = []
+    for name, value in spec.items():
+        children = owned.get(f"f:{name}")
+        # A manager that has lost all values in an object can still own the object itself.
+        owns_only_the_object = not children and isinstance(value, dict)
+        if children is not None and not owns_only_the_object:
+            fields.append(name)
+    return tuple(fields)
 
 
 @lru_cache(maxsize=256)
@@ -111,10 +148,22 @@ class ObjectMeta:
         object.__setattr__(self, "key", ObjectKey(self.namespace, self.name))
 
     @classmethod
-    def parse(cls, obj: Mapping[str, Any]) -> ObjectMeta:
-        """Parse an object's metadata, using zero values for missing fields. Raises ValueError if it has no name."""
+    def parse(cls, obj: Mapping[str, Any], *, all_annotations: bool = False) -> ObjectMeta:
+        """Parse an object's metadata, using zero values for missing fields.
+
+        Only the annotations that dns-api reads are kept, because others can take megabytes of memory. Set
+        `all_annotations` for an object that only dns-api creates and that it writes back whole.
+
+        Raises:
+            ValueError: The object has no name, or more than MAX_METADATA_ENTRIES entries in a field.
+        """
         metadata = _require_metadata(obj)
+        if problem := find_oversized_metadata(metadata):
+            raise ValueError(problem)
         get = metadata.get
+        annotations = get("annotations")
+        if annotations and not all_annotations:
+            annotations = _select_used_annotations(annotations)
         return cls(
             name=metadata["name"],
             namespace=get("namespace") or "",
@@ -122,7 +171,7 @@ class ObjectMeta:
             resource_version=get("resourceVersion") or "",
             generation=get("generation") or 0,
             labels=get("labels") or _EMPTY_MAP,
-            annotations=get("annotations") or _EMPTY_MAP,
+            annotations=annotations or _EMPTY_MAP,
             finalizers=tuple(get("finalizers") or ()),
             deletion_timestamp=get("deletionTimestamp"),
             creation_timestamp=get("creationTimestamp") or "",

@@ -112,11 +112,19 @@ class Transport:
         body: bytes | None = None,
         media_type: str | None = None,
         accept: str | None = None,
+        max_bytes: int | None = None,
     ) -> bytes:
-        """Send a request and return the response body. Raises KubeError."""
+        """Send a request and return the response body. Raises KubeError, or ResponseTooLarge beyond `max_bytes`."""
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S)
         async with self._open(method, path, query, timeout, body, media_type, accept) as response:
-            return await response.read()
+            if max_bytes is None:
+                return await response.read()
+            received = io.BytesIO()
+            async for chunk in response.content.iter_any():
+                received.write(chunk)
+                if received.tell() > max_bytes:
+                    raise errors.ResponseTooLarge(f"{method} {path}: the response exceeds {max_bytes} bytes")
+            return received.getvalue()
 
     @asynccontextmanager
     async def stream(
@@ -204,12 +212,13 @@ class Transport:
 
     async def _check_response(self, response: aiohttp.ClientResponse) -> None:
         for warning in response.headers.getall("Warning", ()):
-            self._warn(warning)
+            self.warn(warning)
         if response.status >= HTTPStatus.MULTIPLE_CHOICES:
             body = await response.read()
             raise errors.from_response(response.status, body, response.headers.get("Retry-After"))
 
-    def _warn(self, text: str) -> None:
+    def warn(self, text: str) -> None:
+        """Report a warning, unless the same one was reported before."""
         if text not in self._warned and len(self._warned) < 1000:
             self._warned.add(text)
             self._report_warning(text)

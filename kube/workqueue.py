@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import heapq
 import math
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Hashable
 from itertools import count
 from typing import Final, Generic, TypeVar
@@ -12,6 +13,7 @@ from typing import Final, Generic, TypeVar
 import structlog
 
 from kube.errors import KubeError
+from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 
 _log = structlog.get_logger(__name__)
@@ -22,15 +24,25 @@ DEFAULT_BACKOFF: Final = Backoff(first_s=0.2, base_s=1.0, cap_s=300.0)
 _POOL_BACKOFF: Final = Backoff(first_s=0.1, base_s=0.5, cap_s=60.0)
 
 
+def _namespace_of(key: Hashable) -> str:
+    return key.namespace if isinstance(key, ObjectKey) else ""
+
+
 class WorkQueue(Generic[K]):
     """A FIFO queue of keys in which each key is processed by at most one worker at a time.
 
     A key that is added during processing is requeued by `done`. If a key is scheduled twice, the earlier time
     wins.
+
+    At most `namespace_limit` ObjectKeys of one namespace are ready or being processed. The rest wait in that
+    namespace's backlog, so they delay nobody else. Keys of other types count as one namespace.
     """
 
-    def __init__(self, retry: Backoff = DEFAULT_BACKOFF) -> None:
+    def __init__(self, retry: Backoff = DEFAULT_BACKOFF, namespace_limit: float = math.inf) -> None:
         self._retry = retry
+        self._namespace_limit = namespace_limit
+        self._admitted: Counter[str] = Counter()
+        self._backlogs: dict[str, deque[K]] = {}
         self._ready: asyncio.Queue[K] = asyncio.Queue()
         self._queued: set[K] = set()
         self._processing: set[K] = set()
@@ -62,7 +74,25 @@ class WorkQueue(Generic[K]):
             self._dirty.add(key)
         elif key not in self._queued:
             self._queued.add(key)
+            self._admit(key)
+
+    def _admit(self, key: K) -> None:
+        namespace = _namespace_of(key)
+        if self._admitted[namespace] < self._namespace_limit:
+            self._admitted[namespace] += 1
             self._ready.put_nowait(key)
+        else:
+            self._backlogs.setdefault(namespace, deque()).append(key)
+
+    def _admit_next(self, namespace: str) -> None:
+        """Give the place of a finished key to the next one in its namespace's backlog."""
+        if backlog := self._backlogs.get(namespace):
+            self._ready.put_nowait(backlog.popleft())
+            return
+        self._backlogs.pop(namespace, None)
+        self._admitted[namespace] -= 1
+        if not self._admitted[namespace]:
+            del self._admitted[namespace]
 
     def add_after(self, key: K, delay_s: float) -> None:
         """Enqueue a key after `delay_s`, unless it is already scheduled earlier."""
@@ -100,9 +130,13 @@ class WorkQueue(Generic[K]):
 
     def done(self, key: K, *, cooldown_s: float = 0.0) -> None:
         """Finish processing a key. `get` does not return it again for at least `cooldown_s`."""
+        self._admit_next(_namespace_of(key))
         if cooldown_s > 0:
-            asyncio.get_running_loop().call_later(cooldown_s, self.done, key)
-            return
+            asyncio.get_running_loop().call_later(cooldown_s, self._release, key)
+        else:
+            self._release(key)
+
+    def _release(self, key: K) -> None:
         self._processing.discard(key)
         if key in self._dirty:
             self._dirty.discard(key)

@@ -34,13 +34,13 @@ class ApiObject(Generic[SpecT, StatusT]):
 
 
 def make_parser(
-    spec_type: type[SpecT], status_type: type[StatusT]
+    spec_type: type[SpecT], status_type: type[StatusT], *, all_annotations: bool = False
 ) -> Callable[[Mapping[str, Any]], ApiObject[SpecT, StatusT]]:
     """Return a parser for the API JSON of one kind. The parser raises ValueError for malformed objects."""
 
     def parse(obj: Mapping[str, Any]) -> ApiObject[SpecT, StatusT]:
         return ApiObject(
-            ObjectMeta.parse(obj),
+            ObjectMeta.parse(obj, all_annotations=all_annotations),
             spec_type.model_validate(obj.get("spec") or {}),
             status_type.model_validate(obj.get("status") or {}),
         )

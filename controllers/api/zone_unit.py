@@ -194,7 +194,7 @@ class ZoneUnitStatus(Model):
 
 
 ZoneUnit = ApiObject[ZoneUnitSpec, ZoneUnitStatus]
-parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus)
+parse_zone_unit = make_parser(ZoneUnitSpec, ZoneUnitStatus, all_annotations=True)
 
 
 class ZoneUnitParser:

@@ -22,6 +22,7 @@ _log = structlog.get_logger(__name__)
 
 K = TypeVar("K", bound=Hashable)
 
+_SPARE_WORKERS: Final = 2
 _MIN_COOLDOWN_S: Final = 0.005
 _MAX_CONFLICT_RETRY_S: Final = 0.5
 _TRANSIENT_ERRORS: Final = (Forbidden, ResourceNotServed, Unauthorized)
@@ -42,6 +43,8 @@ class TerminalError(Exception):
 class Controller(Generic[K]):
     """A worker pool that calls `reconcile(key)` for each queued key, never concurrently for the same key.
 
+    One namespace can occupy `workers` workers. A few more serve the other namespaces meanwhile.
+
     If `max_cooldown_s` is set, each reconcile is followed by a per-key cooldown of equal length, up to that
     limit. Events during the cooldown are coalesced, so a burst keeps a worker busy only about half of the time.
     """
@@ -59,7 +62,7 @@ class Controller(Generic[K]):
         if workers < 1:
             raise ValueError(f"workers must be at least 1, got {workers}")
         self.name = name
-        self.queue: WorkQueue[K] = WorkQueue(retry)
+        self.queue: WorkQueue[K] = WorkQueue(retry, namespace_limit=workers)
         self._reconcile = reconcile
         self._workers = workers
         self._max_cooldown_s = max_cooldown_s or 0.0
@@ -82,7 +85,7 @@ class Controller(Generic[K]):
         """Process keys until cancelled, then give running reconciles `stop_grace_s` to finish."""
         self._stopping = False
         running: set[asyncio.Task[None]] = set()
-        semaphore = asyncio.Semaphore(self._workers)
+        semaphore = asyncio.Semaphore(self._workers + _SPARE_WORKERS)
         try:
             while True:
                 await semaphore.acquire()

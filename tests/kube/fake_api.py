@@ -239,7 +239,7 @@ class FakeApi:
         if token := request.query.get("continue"):
             if token not in self._snapshots:
                 return error_response(410, "Expired", "the continue token is too old")
-            version, rest = self._snapshots.pop(token)
+            version, rest = self._snapshots[token]
         else:
             version = self._version
             rest = [obj for key, obj in sorted(self._objects.get(collection, {}).items()) if namespace in ("", key[0])]

@@ -220,7 +220,7 @@ async def test_many_requests_run_in_parallel(api: FakeApi, client: Client) -> No
     api.put(COLLECTION, thing("a"))
     answers = await asyncio.gather(*(client.get(THINGS, namespace="ns", name="a") for _ in range(200)))
     assert len(answers) == 200
-    assert 1 < api.connections <= 64
+    assert 1 < api.connections <= 128
 
 
 async def test_max_requests_limits_the_connections(api: FakeApi) -> None:

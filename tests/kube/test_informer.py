@@ -297,13 +297,13 @@ async def test_partial_list_leaves_the_cache_unchanged(api: FakeApi, recorder: R
     assert recorder.drain() == []
 
 
-async def test_expired_continue_token_falls_back_to_an_unpaginated_list(api: FakeApi, client: Client) -> None:
+async def test_list_starts_again_when_its_continue_token_expires(api: FakeApi, client: Client) -> None:
     for number in range(7):
         api.put(COLLECTION, thing(f"t{number}", number))
-    api.intercept(lambda request: error_response(410, "Expired") if "continue" in request.query else None)
+    api.fail_next(lambda: error_response(410, "Expired"), when=lambda request: "continue" in request.query)
     async with run_informer(client) as recorder:
         assert len(recorder.state) == 7
-        assert [request.query.get("limit") for request in api.requests if request.is_list] == ["3", "3", None]
+        assert {request.query.get("limit") for request in api.requests if request.is_list} == {"3"}
 
 
 def undecodable_gauge() -> float | None:

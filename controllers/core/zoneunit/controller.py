@@ -192,6 +192,10 @@ class CoreReconciler:
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Reconcile one zone's ZoneUnits, finalizers and statuses."""
+        zones = self._informers.zones
+        if key in zones.undecodable and zones.get(key) is None:
+            # The Zone exists, so nothing may treat it as deleted. Its deletion would cause no event either.
+            return Requeue(REJECTED_RETRY_S)
         if not self._expectations.satisfied(key, self._informers.zone_units.by_index(ZONE_INDEX, key)):
             return Requeue(PROVISIONAL_STATUS_DELAY_S)
         cache = self._caches[key]

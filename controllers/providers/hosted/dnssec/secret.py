@@ -41,7 +41,8 @@ class KeySecret:
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> KeySecret:
         encoded = obj.get("data") or {}
-        return cls(ObjectMeta.parse(obj), {entry: b64decode(text or "") for entry, text in encoded.items()})
+        meta = ObjectMeta.parse(obj, all_annotations=True)
+        return cls(meta, {entry: b64decode(text or "") for entry, text in encoded.items()})
 
     @property
     def ring(self) -> KeyRing | None:

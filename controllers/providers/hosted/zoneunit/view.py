@@ -85,7 +85,7 @@ HostedObject = ManifestObject | PageObject
 
 def parse_hosted_object(obj: Mapping[str, Any]) -> HostedObject:
     """Parse a HostedZone; raises ValueError when it is neither a manifest nor a page."""
-    meta = ObjectMeta.parse(obj)
+    meta = ObjectMeta.parse(obj, all_annotations=True)
     spec: Mapping[str, Any] = obj.get("spec") or {}
     page = spec.get("page")
     if page is not None:

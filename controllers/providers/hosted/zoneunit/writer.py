@@ -108,7 +108,7 @@ class HostedZoneWriter:
             parsed = parse_hosted_object(obj)
             if not isinstance(parsed, PageObject) or parsed.digest != page.digest:
                 raise _name_conflict_error(parsed) from None
-        return ObjectMeta.parse(obj)
+        return ObjectMeta.parse(obj, all_annotations=True)
 
     async def publish(
         self, key: ObjectKey, owner: ZoneUnit, plan: ManifestPlan, previous: ManifestObject | None

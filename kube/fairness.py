@@ -1,0 +1,72 @@
+"""Sharing one event loop between tenants whose work can be expensive."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncIterator, Hashable
+from contextlib import asynccontextmanager
+from typing import Final
+from weakref import WeakValueDictionary
+
+TIME_SLICE_S: Final = 0.01
+EXPENSIVE_TURN_S: Final = 0.02
+"""The CPU time above which a turn is followed by a rest. Ordinary work stays far below it."""
+MAX_REST_S: Final = 2.0
+
+
+class TimeSlice:
+    """A share of the event loop for one long computation."""
+
+    def __init__(self) -> None:
+        self._ends_at = time.perf_counter() + TIME_SLICE_S
+
+    async def yield_if_spent(self) -> None:
+        """Let other tasks run if the slice has been used up. Call this between steps of bounded cost."""
+        if time.perf_counter() >= self._ends_at:
+            await asyncio.sleep(0)
+            self._ends_at = time.perf_counter() + TIME_SLICE_S
+
+
+class FairScheduler:
+    """Turns on the event loop for many concurrent computations, each of bounded cost.
+
+    - Only one turn starts in an iteration of the loop, so timers and I/O, such as Lease renewal, run between turns.
+    - Groups alternate, and so do the members of a group, however many turns each is waiting for.
+    - After an expensive turn, its group rests for as long as the turn took. It gets at most about half of the CPU.
+    """
+
+    def __init__(self) -> None:
+        self._start = asyncio.Lock()
+        self._locks: WeakValueDictionary[Hashable, asyncio.Lock] = WeakValueDictionary()
+        self._rest_until: dict[Hashable, float] = {}
+
+    @asynccontextmanager
+    async def turn(self, group: Hashable, member: Hashable) -> AsyncIterator[None]:
+        """Wait for a turn, and charge the block's CPU time to `group`. A block that awaits does not hold up others."""
+        # asyncio locks are first come, first served. Each member has one waiter at its group's lock, and each group has
+        # one at the start lock, which makes both levels round-robin.
+        async with self._lock(group, member), self._lock(group):
+            await self._rest(group)
+            async with self._start:
+                await asyncio.sleep(0)
+        started_s = time.thread_time()
+        try:
+            yield
+        finally:
+            self._charge(group, time.thread_time() - started_s)
+
+    def _lock(self, *path: Hashable) -> asyncio.Lock:
+        return self._locks.setdefault(path, asyncio.Lock())
+
+    async def _rest(self, group: Hashable) -> None:
+        remaining_s = self._rest_until.get(group, 0.0) - asyncio.get_running_loop().time()
+        if remaining_s > 0:
+            await asyncio.sleep(remaining_s)
+
+    def _charge(self, group: Hashable, cpu_s: float) -> None:
+        if cpu_s <= EXPENSIVE_TURN_S:
+            return
+        now = asyncio.get_running_loop().time()
+        self._rest_until = {each: until for each, until in self._rest_until.items() if until > now}
+        self._rest_until[group] = now + min(cpu_s, MAX_REST_S)
