@@ -19,17 +19,63 @@ from zonemodel.field import Field, FieldError, FieldErrorType, truncate, validat
 from zonemodel.records.model import RecordModel, ToggleLookup, ToggleState, absolute_name, validate_list
 from zonemodel.zonefile import legacy_types
 
-MAX_TEXT_CHARS: Final = 8 * 65535
-"""Bounds the parsing work for one record set. An escaped octet takes four characters."""
+MAX_WIRE_OCTETS: Final = 65535
+MAX_TEXT_CHARS: Final = 5 * MAX_WIRE_OCTETS
+"""More text than the records of one DNS message need. An escaped octet takes four characters."""
+MAX_PARTS: Final = 10_000
+"""The most fields, labels and list items that are parsed at once. Each takes about 20 microseconds."""
+EXPECTED_SIZE: Final = f"records that fit in a DNS message, with at most {MAX_PARTS} fields, labels and list items"
+_FREE_LABELS: Final = 32
 
 _TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|\S)++')
+_FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.)*+"?|(?:[^\s"\\()=]|=(?!")|\\.?)++|[()])', re.DOTALL)
+"""A field as dnspython splits it. The quoted value of an SVCB parameter keeps its `=`, because it can be a list."""
 _SINGLE_RECORD: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|[^"\\;\n])*+')
 _NAME_COUNTS: Final = {rdtype.MB: 1, rdtype.MG: 1, rdtype.MR: 1, rdtype.MINFO: 2}
 """Types that consist of compressible names, which dnspython treats as opaque data."""
 
 
+def is_too_large(texts: Sequence[str]) -> bool:
+    """Return whether parsing these records would take too long. The check itself takes a few milliseconds at most."""
+    if len(texts) > MAX_PARTS or sum(map(len, texts)) > MAX_TEXT_CHARS:
+        return True
+    parts = 0
+    for text in texts:
+        for field in _FIELD.finditer(text):
+            parts += _count_parts(field[0])
+            if parts > MAX_PARTS:
+                return True
+    return False
+
+
+def _count_parts(field: str) -> int:
+    """Estimate the work of parsing one field, which may be a name or a comma-separated list."""
+    is_string = field.startswith('"')
+    if is_string:
+        return 1
+    labels = field.count(".")
+    # dnspython encodes a name in quadratic time, so very long names count extra.
+    return 1 + field.count(",") + labels + labels * labels // _FREE_LABELS
+
+
+def parse_rdatas(code: int, texts: Sequence[str], origin: dns.name.Name | None = None) -> list[bytes]:
+    """Convert the records of one set to wire format, in bounded time. Raises ValueError."""
+    if is_too_large(texts):
+        raise ValueError(f"expected {EXPECTED_SIZE}")
+    wires, octets = [], 0
+    for text in texts:
+        wires.append(parse_rdata(code, text, origin))
+        # Short text can expand a thousandfold, as in the port bitmap of WKS.
+        octets += len(wires[-1])
+        if octets > MAX_WIRE_OCTETS:
+            raise ValueError(f"expected {EXPECTED_SIZE}")
+    return wires
+
+
 def parse_rdata(code: int, text: str, origin: dns.name.Name | None = None) -> bytes:
     """Convert one record to wire format. Names must be absolute unless `origin` is given. Raises ValueError."""
+    if is_too_large((text,)):
+        raise ValueError(f"expected {EXPECTED_SIZE}")
     if not _SINGLE_RECORD.fullmatch(text):
         raise ValueError("it must be one line with balanced quotes and no unquoted semicolon")
     if not text.isascii() and code != rdtype.TXT:
@@ -118,13 +164,18 @@ def validate_records(records: Field, code: int, to_text: Callable[[Field], str])
     """Require the items of a list to be distinct, well-formed records."""
     items = list(records.items())
     texts = [to_text(item) for item in items]
-    if sum(map(len, texts)) > MAX_TEXT_CHARS:
-        yield records.error("a record set that fits in a DNS message", FieldErrorType.TOO_LONG)
+    if is_too_large(texts):
+        yield records.error(EXPECTED_SIZE, FieldErrorType.TOO_LONG)
         return
     parsed = {}
+    octets = 0
     for item, text in zip(items, texts, strict=True):
+        if octets > MAX_WIRE_OCTETS:
+            yield records.error(EXPECTED_SIZE, FieldErrorType.TOO_LONG)
+            return
         try:
             parsed[item.path] = canonical_rdata(code, parse_rdata(code, text))
+            octets += len(parsed[item.path])
         except ValueError as error:
             kind = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(code))
             yield item.error(f"valid {kind} record data ({truncate(ascii(str(error))[1:-1], 120)})")
@@ -147,7 +198,7 @@ class RdataModel(RecordModel[Any, bytes]):
         return validate_rdata(record.child("rdata"), self.code)
 
     def values(self, body: Any) -> Sequence[bytes]:
-        return [parse_rdata(self.code, text) for text in body]
+        return parse_rdatas(self.code, body)
 
     def build_body(self, values: Sequence[bytes]) -> Any:
         return [format_rdata(self.code, value) for value in values]
