@@ -44,7 +44,8 @@ from controllers.core.webhook.status import (
     validate_zone_status,
 )
 from controllers.core.webhook.zone_unit import validate_zone_unit, validate_zone_unit_delete, validate_zone_unit_status
-from kube.objects import ObjectKey, ResourceRef
+from kube.decoding import UNREADABLE_REASON, is_readable
+from kube.objects import ObjectKey, ResourceRef, find_oversized_metadata
 from zonemodel.field import Field, FieldError
 
 API_VERSION: Final = "admission.k8s.io/v1"
@@ -375,6 +376,8 @@ async def _handle_review(
 ) -> dict[str, Any]:
     """Call `respond` and turn a failed lookup into a retryable denial."""
     request = parse_request(review)
+    if problem := _find_unreadable(request):
+        return forbid(request, f"{request.kind} {request.name} cannot be stored: {problem}.")
     try:
         return await respond(request)
     except LookupUnavailableError as error:
@@ -382,6 +385,27 @@ async def _handle_review(
         return deny_retryable(
             request, f"{request.kind} {request.name} cannot be validated right now; try again: {error}"
         )
+
+
+def _find_unreadable(request: AdmissionRequest) -> str | None:
+    """Return why the controllers could not read the written object, or None if they can.
+
+    An object that is already stored in that state stays writable, so that it can be repaired and finalized.
+    """
+    if request.new is None:
+        return None
+    problem = _describe_unreadable(request.new)
+    if problem is None:
+        return None
+    was_unreadable = request.old is not None and _describe_unreadable(request.old) is not None
+    return None if was_unreadable and _is_unchanged("spec", request) else problem
+
+
+def _describe_unreadable(obj: Mapping[str, Any]) -> str | None:
+    if not is_readable(obj):
+        return UNREADABLE_REASON
+    metadata = obj.get("metadata")
+    return find_oversized_metadata(metadata) if isinstance(metadata, Mapping) else None
 
 
 def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:

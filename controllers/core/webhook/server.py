@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext
@@ -16,6 +17,8 @@ from aiohttp import web
 
 from controllers.core.webhook.handler import AdmissionHook, AdmissionRequest, ReviewError, forbid, parse_request
 from controllers.runtime.tracing import span
+from kube.decoding import decode_document
+from kube.fairness import FairScheduler
 from kube.http_server import HttpLimits, HttpListener
 from kube.tls import file_stamp
 
@@ -111,6 +114,9 @@ MAX_OBJECT_VALUES: Final = 350_000
 _SCAN_CHUNK_BYTES: Final = 64 * 1024
 _LARGE_JSON_VALUES: Final = 20_000
 """Only one review with more values than this is held in decoded form at a time."""
+_REVIEW_HEADER_BYTES: Final = 4096
+_NAMESPACE_FIELD: Final = re.compile(rb'"namespace":"([^"]*)')
+_USERNAME_FIELD: Final = re.compile(rb'"username":"(system:serviceaccount:[^:"]*|[^"]*)')
 _HTTP_LIMITS: Final = HttpLimits(connections=256, buffered_bytes=64 * 1024 * 1024, shutdown_s=5.0)
 
 
@@ -163,6 +169,7 @@ class WebhookServer:
         self._limits = limits or ServerLimits()
         self._address = (host, port)
         self._drain_delay_s = drain_delay_s
+        self._scheduler = FairScheduler()
         self._large_review = asyncio.Lock()
         self._semaphore = asyncio.Semaphore(self._limits.max_in_flight)
         application = web.Application(client_max_size=self._limits.max_body_bytes)
@@ -235,6 +242,12 @@ class WebhookServer:
 
     async def _handle_review(self, hook: AdmissionHook, request: web.Request) -> web.Response:
         body = await self._read(request)
+        # Anyone can reach this port, so callers are told apart by address first. Behind the API server's address, a
+        # tenant's expensive requests slow down only the hook that they use, and other users take turns with them.
+        async with self._scheduler.turn(group=(request.remote, hook.path), member=_identify_requester(body)):
+            return await self._validate(hook, body)
+
+    async def _validate(self, hook: AdmissionHook, body: bytes) -> web.Response:
         values = _count_encoded_values(body)
         if values > _MAX_JSON_VALUES:
             return _text_response(413, f"The review has more than {_MAX_JSON_VALUES} JSON values. Split the object.")
@@ -250,6 +263,16 @@ class WebhookServer:
             )
         async with asyncio.timeout(self._limits.read_timeout_s):
             return await request.read()
+
+
+def _identify_requester(body: bytes) -> tuple[bytes, bytes]:
+    """Return a review's namespace and user without decoding it. The API server sends both before the object.
+
+    The ServiceAccounts of a namespace count as one user, because a tenant can create any number of them.
+    """
+    namespace = _NAMESPACE_FIELD.search(body, 0, _REVIEW_HEADER_BYTES)
+    user = _USERNAME_FIELD.search(body, 0, _REVIEW_HEADER_BYTES)
+    return namespace[1] if namespace else b"", user[1] if user else b""
 
 
 def _count_encoded_values(body: bytes) -> int:
@@ -294,8 +317,8 @@ async def _handle_healthz(request: web.Request) -> web.Response:
 
 def _parse_review(body: bytes) -> dict[str, Any]:
     try:
-        review = orjson.loads(body)
-    except orjson.JSONDecodeError as error:
+        review = decode_document(body).value
+    except ValueError as error:
         raise ReviewError(f"body: must be an AdmissionReview, got invalid JSON ({error})") from error
     if not isinstance(review, dict):
         raise ReviewError(f"body: must be an AdmissionReview, got {type(review).__name__}")

@@ -22,6 +22,7 @@ from controllers.core.webhook.server import (
     ServingCertificate,
     WebhookServer,
 )
+from kube.fairness import FairScheduler
 from tests.controllers.core.webhook.build import FakeReader, Manifest, zone
 from tests.controllers.core.webhook.test_handler import review
 from tools.certificates import CertificateAuthority, KeyPairFiles
@@ -314,3 +315,72 @@ async def test_object_value_limit_keeps_admitted_objects_updatable(
         response = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
 
         assert (await response.json())["response"]["allowed"] is allowed
+
+
+def deeply_nested(review_json: Manifest) -> bytes:
+    """Encode a review, with a value that orjson cannot decode in place of each "DEEP"."""
+    return orjson.dumps(review_json).replace(b'"DEEP"', b"[" * 1100 + b"]" * 1100)
+
+
+UNREADABLE = {
+    "nested": {"metadata.managedFields": [{"fieldsV1": "DEEP"}]},
+    "labels": {"metadata.labels": dict.fromkeys(map(str, range(600)), "")},
+}
+
+
+@pytest.mark.parametrize("fields", UNREADABLE.values(), ids=UNREADABLE)
+async def test_unreadable_object_is_denied_but_can_be_finalized(
+    pair: KeyPairFiles, client: aiohttp.ClientSession, fields: dict[str, Any]
+) -> None:
+    async def allowed(new: Manifest, old: Manifest | None) -> bool:
+        body = deeply_nested(review("zones", "UPDATE" if old else "CREATE", new, old))
+        answer = await client.post(url(listening), data=body, headers={"Content-Type": "application/json"})
+        return bool((await answer.json())["response"]["allowed"])
+
+    unreadable = zone(fields)
+    async with server(pair) as listening:
+        assert not await allowed(unreadable, None)
+        assert not await allowed(unreadable, zone())
+        assert not await allowed(zone({**fields, "spec.allowedRecordSets": []}), unreadable)
+        assert await allowed(unreadable, unreadable)
+        assert await allowed(zone(), unreadable)
+
+
+async def test_flood_from_one_namespace_does_not_delay_another_user(
+    pair: KeyPairFiles, client: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    served: list[str] = []
+    arrived: list[object] = []
+    everyone_waits = asyncio.Event()
+
+    async def rest_until_everyone_waits(self: FairScheduler, group: object) -> None:
+        await everyone_waits.wait()
+
+    def turn(self: FairScheduler, group: object, member: object) -> Any:
+        arrived.append(member)
+        return take_turn(self, group, member)
+
+    async def handle(review_json: Mapping[str, Any]) -> dict[str, Any]:
+        served.append(review_json["request"]["userInfo"]["username"])
+        return allow("7b4f")
+
+    async def send(username: str) -> None:
+        body = review("zones", "CREATE", zone())
+        body["request"]["userInfo"] = {"username": username}
+        await client.post(url(listening), data=orjson.dumps(body), headers={"Content-Type": "application/json"})
+
+    async def until_arrived(count: int) -> None:
+        while len(arrived) < count:  # noqa: ASYNC110 - polls a list
+            await asyncio.sleep(0.01)
+
+    take_turn = FairScheduler.turn
+    monkeypatch.setattr(FairScheduler, "turn", turn)
+    monkeypatch.setattr(FairScheduler, "_rest", rest_until_everyone_waits)
+    async with server(pair, hook(handle)) as listening, asyncio.TaskGroup() as tasks:
+        for number in range(8):
+            tasks.create_task(send(f"system:serviceaccount:busy:account-{number}"))
+        await until_arrived(8)
+        tasks.create_task(send("alice"))
+        await until_arrived(9)
+        everyone_waits.set()
+    assert served.index("alice") == 1
