@@ -7,7 +7,7 @@ providers:
         # Serve the API that converts load balancer hostnames to records. Requires webhook.service.enabled.
         enabled: true
   cloudflare:
-    # Enable the Cloudflare provider. This grants the manager read access to Secrets.
+    # Enable the Cloudflare provider. This lets the manager get Secrets by name in all namespaces.
     enabled: true
     endpoint:
       conversionAPI:

@@ -163,8 +163,6 @@ rules:
   - secrets
   verbs:
   - get
-  - list
-  - watch
 - apiGroups:
   - cloudflare.dns.appthrust.io
   resources:

@@ -220,8 +220,6 @@ providers:
       - secrets
       verbs:
       - get
-      - list
-      - watch
     - apiGroups:
       - cloudflare.dns.appthrust.io
       resources:

@@ -73,7 +73,7 @@ def test_only_cloudflare_reads_secrets() -> None:
     def verbs(*settings: str) -> set[str]:
         return {each.verb for each in permissions("dns-api-manager", *settings) if each.resource == "secrets"}
 
-    assert verbs(*only_providers("cloudflare")) == {"get", "list", "watch"}
+    assert verbs(*only_providers("cloudflare")) == {"get"}
     assert verbs(*only_providers("route53", "external", "hosted")) == set()
 
 

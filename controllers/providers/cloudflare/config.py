@@ -27,7 +27,7 @@ class ApiEndpoint:
 
 @dataclass(frozen=True, slots=True)
 class Intervals(protocol.Intervals):
-    """The lifecycle's intervals, and the times between checks of a working token and of a rejected one."""
+    """The lifecycle's intervals, and the times between checks of a working token, of a rejected one and of a Secret."""
 
     resync_s: float = 300.0
     change_poll_s: float = 1.0
@@ -35,6 +35,7 @@ class Intervals(protocol.Intervals):
     max_retry_s: float = 120.0
     credential_check_s: float = 3600.0
     credential_retry_s: float = 600.0
+    secret_poll_s: float = 10.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from controllers.runtime.controller import Watches
 def attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvider:
     """Create the provider's informers for a manager."""
     informers = CloudflareInformers.create(context)
-    return AttachedProvider(lambda: lead(context, informers, config), (informers.identities, informers.secrets))
+    return AttachedProvider(lambda: lead(context, informers, config), (informers.identities,))
 
 
 @asynccontextmanager

@@ -19,7 +19,7 @@ from controllers.providers.registration import (
     ProviderOptions,
     ProviderRegistration,
 )
-from controllers.runtime.rbac import READ_VERBS, allow
+from controllers.runtime.rbac import allow
 
 
 def enable_cloudflare(config: CloudflareConfig) -> EnabledProvider:
@@ -46,7 +46,7 @@ CLOUDFLARE: Final = ProviderRegistration(
     endpoint=ENDPOINT,
     kinds=KINDS,
     identity=IdentityKind(CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS, ("accessToken", "secretRef")),
-    permissions=allow(SECRETS, READ_VERBS),
+    permissions=allow(SECRETS, ("get",)),
     egress_ports=(443,),
     zone_adoption_key="zoneID",
     flags=(ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),),

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import base64
 import binascii
-from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count
-from typing import Final
 
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.client import CloudflareClient
@@ -22,8 +20,8 @@ from controllers.providers.registration import ProviderContext
 from controllers.runtime.controller import Channel
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
-from kube.informer import Informer
-from kube.objects import ObjectKey, ObjectMeta
+from kube.informer import Informer, ObjectVersion
+from kube.objects import ObjectKey
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,11 +41,6 @@ class MissingToken:
 
     reason: IdentityReason
     message: str
-
-
-def secret_informer(client: Client) -> Informer[ObjectMeta]:
-    """Create a Secret informer that caches only metadata."""
-    return Informer(client, SECRETS, ObjectMeta.parse)
 
 
 async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiToken | MissingToken:
@@ -71,8 +64,7 @@ async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiTo
     if not text or not text.isprintable() or " " in text:
         message = f"Key {ref.key} in Secret {key} must contain a token: printable ASCII without spaces."
         return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, message)
-    meta = ObjectMeta.parse(secret)
-    return ApiToken(text, f"{meta.uid}/{meta.resource_version}")
+    return ApiToken(text, "/".join(ObjectVersion.parse(secret)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,24 +119,12 @@ class AccountRegistry:
         return account is not None
 
 
-IDENTITIES_BY_SECRET: Final = "cloudflare/secret"
-"""Index of CloudflareIdentities by referenced Secret."""
-
-
 @dataclass(frozen=True, slots=True)
 class CloudflareInformers:
     """Provider-specific informers, run by the manager."""
 
     identities: Informer[CloudflareIdentity]
-    secrets: Informer[ObjectMeta]
 
     @classmethod
     def create(cls, context: ProviderContext) -> CloudflareInformers:
-        """Create the informers and their indexes."""
-        identities = Informer(context.client, CLOUDFLARE_IDENTITIES, parse_identity)
-        identities.add_index(IDENTITIES_BY_SECRET, _index_by_secret)
-        return cls(identities, secret_informer(context.client))
-
-
-def _index_by_secret(identity: CloudflareIdentity) -> Iterator[ObjectKey]:
-    yield ObjectKey(identity.meta.namespace, identity.spec.access_token.secret_ref.name)
+        return cls(Informer(context.client, CLOUDFLARE_IDENTITIES, parse_identity))

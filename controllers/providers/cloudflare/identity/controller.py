@@ -1,6 +1,7 @@
 """The CloudflareIdentity controller, which verifies API tokens and registers their accounts.
 
-A Ready identity stays Ready during a Cloudflare outage.
+A Ready identity stays Ready during a Cloudflare outage. Each identity polls its Secret. Watching all Secrets would load
+every tenant's data into the manager, and a watch for each one would let a tenant use up its connections.
 """
 
 from __future__ import annotations
@@ -34,7 +35,6 @@ from controllers.providers.cloudflare.identity.resource import (
     TokenStatus,
 )
 from controllers.providers.cloudflare.session import (
-    IDENTITIES_BY_SECRET,
     AccountRegistry,
     ApiToken,
     CloudflareInformers,
@@ -171,17 +171,19 @@ class IdentityReconciler:
             return None
         accepted = _build_condition(ConditionType.ACCEPTED, True, IdentityReason.ACCEPTED, "")
         token = await read_token(self._kube, key.namespace, identity.spec.access_token.secret_ref)
+        poll_s = self._config.intervals.secret_poll_s
         if isinstance(token, MissingToken):
             self._forget(key)
             not_ready = _build_condition(READY, False, token.reason, token.message)
             await self._write_status(identity, self._build_status(identity, [accepted, not_ready], None))
-            return None
+            return Requeue(poll_s)
         check = await self._check_if_due(identity, token)
         ready = _build_condition(
             READY, check.result.status is ConditionStatus.TRUE, check.result.reason, check.result.message
         )
         await self._write_status(identity, self._build_status(identity, [accepted, ready], check))
-        return self._checks.requeue(check)
+        next_check = self._checks.requeue(check)
+        return Requeue(min(poll_s, next_check.after_s) if next_check else poll_s)
 
     async def _check_if_due(self, identity: CloudflareIdentity, token: ApiToken) -> CredentialCheck[CheckResult]:
         """Return the cached token check, or run a new one if it is due."""
@@ -259,9 +261,6 @@ def setup_identity_controller(
     reconciler = IdentityReconciler(client, context, identities, accounts, limiters, config)
     controller = Controller("cloudflare-identity", reconciler.reconcile, workers=2)
     watches.watch(identities, own_key, controller)
-    watches.watch(
-        informers.secrets, lambda change: identities.keys_by_index(IDENTITIES_BY_SECRET, change.key), controller
-    )
     watches.watch(accounts.token_rejected, reconciler.expire_check, controller)
     return controller
 

@@ -38,7 +38,14 @@ DOMAIN = "example.com"
 PROVIDER = {"name": "cloudflare.dns.appthrust.io", "version": "v1alpha1"}
 CONTROLLER = "cloudflare.dns.appthrust.io/controller"
 INTERVALS = Intervals(
-    change_poll_s=0.02, resync_s=600.0, rejection_retry_s=0.3, outage_s=0.2, grace_s=0.4, retry_s=0.05, max_retry_s=0.2
+    change_poll_s=0.02,
+    resync_s=600.0,
+    rejection_retry_s=0.3,
+    outage_s=0.2,
+    grace_s=0.4,
+    retry_s=0.05,
+    max_retry_s=0.2,
+    secret_poll_s=0.1,
 )
 RATE_LIMIT = RateLimitPolicy(rate_per_s=10_000, burst=10_000, pause_s=0.05)
 TIMEOUT_S = 60.0

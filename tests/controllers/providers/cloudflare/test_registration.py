@@ -1,4 +1,4 @@
-"""Tests that the Cloudflare SDK and Secret watch are needed only when the provider is enabled."""
+"""Tests that the Cloudflare SDK is needed only when the provider is enabled, and that Secrets are not watched."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def provider_context() -> ProviderContext:
     return ProviderContext(client, informers, EventRecorder(client, "test"))
 
 
-def test_only_cloudflare_provider_watches_secrets(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_provider_watches_all_secrets(monkeypatch: pytest.MonkeyPatch) -> None:
     watched: list[str] = []
     make = Informer.__init__
 
@@ -48,7 +48,7 @@ def test_only_cloudflare_provider_watches_secrets(monkeypatch: pytest.MonkeyPatc
         context = provider_context()
         watched.clear()
         each.enable(ProviderOptions("system", each.binding)).attach(context)
-        assert ("Secret" in watched) is (each is CLOUDFLARE), each.name
+        assert "Secret" not in watched, each.name
 
 
 def test_registry_import_does_not_load_sdk() -> None:
