@@ -22,7 +22,7 @@ from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.cname import CNAMEBody
-from zonemodel.records.rdata import parse_rdata
+from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
 
 ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
 ENDPOINT_VERSION: Final = "v1alpha1"
@@ -48,6 +48,9 @@ OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
 
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
+EXPECTED_RECORDS_SIZE: Final = (
+    f"records with at most {MAX_TEXT_CHARS} characters and {MAX_PARTS} fields, labels and list items in total"
+)
 MAX_LABEL_CHARS: Final = 63
 """Maximum length of an EndpointRecordSet name, which is used as a label value on generated objects."""
 
@@ -149,7 +152,12 @@ class EndpointRecords(Model):
             raise ValueError(f"type {self.type} must be declared as targets")
         if len(self.rdata) > MAX_TARGETS:
             raise ValueError(f"type {self.type} must have at most {MAX_TARGETS} records")
-        return decode_rrset(self.type, (parse_rdata(self.type.code, each, dns.name.root) for each in self.rdata))
+        return decode_rrset(self.type, parse_rdatas(self.type.code, self.rdata, dns.name.root))
+
+
+def are_too_large(records: Iterable[EndpointRecords]) -> bool:
+    """Return whether parsing all of these records together would take too long."""
+    return is_too_large([text for each in records for text in each.rdata])
 
 
 class HostnameSpec(Model):
@@ -197,11 +205,16 @@ class EndpointRecordSetSpec(Model):
             description="Targets of the hostnames: IP addresses or a single hostname. May be empty only with overrides.",
             json_schema_extra=_ATOMIC,
         ),
-    ]
+    ] = ()
     overrides: Annotated[
         tuple[HostnameSpec, ...] | None,
         Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=_ATOMIC),
     ] = None
+
+    @cached_property
+    def has_oversized_records(self) -> bool:
+        """Whether the records of all hostnames together exceed what one reconcile may parse."""
+        return are_too_large(records for each in self.overrides or () for records in each.records)
 
     @cached_property
     def by_hostname(self) -> Mapping[str, HostnameSpec]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -80,6 +79,7 @@ from controllers.runtime.recorder import EventType
 from kube.errors import NotFound
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from kube.ratelimit import map_concurrently
 from kube.timestamp import format_time
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
@@ -161,7 +161,7 @@ def _hostname_status(
 ) -> HostnameStatus:
     generated = _record_set_statuses(plan, inputs)
     reason, message = EndpointReason.RESOLVED, ""
-    if plan.previous and plan.resolved and plan.zone is not None:
+    if plan.previous and plan.zone is not None:
         message = f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
     if plan.failure is not None:
         reason = plan.failure.reason
@@ -247,6 +247,7 @@ def _resolved_condition(reason: EndpointReason, message: str, generation: int) -
 
 
 WORKERS: Final = 16
+MAX_CONCURRENT_HOSTNAMES: Final = 4
 DENIED_RETRY_S: Final = 60.0
 REJECTED_RETRY_S: Final = 60.0
 REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
@@ -355,7 +356,8 @@ class EndpointController:
             converted = await self._conversions.convert(request.api, request.input) if request.input else ()
             if isinstance(converted, EndpointFailure):
                 delays_s.append(self._retry_after_s(request, converted))
-            return plan_hostname(request, converted, inputs)
+            async with self._context.scheduler.turn(group=endpoint.meta.namespace, member=endpoint.meta.name):
+                return plan_hostname(request, converted, inputs)
 
         async def plan_all_zones(hostname: str) -> HostnamePlan:
             """Include the Zones that the hostname is moving out of, which stay unchanged if conversion fails."""
@@ -365,7 +367,8 @@ class EndpointController:
                 previous += (await plan(build_request_for_zone(zone, hostname, inputs))).desired
             return replace(current, previous=tuple(each for each in previous if each.existing is not None))
 
-        generated = await asyncio.gather(*map(plan_all_zones, endpoint.spec.hostnames))
+        # Conversion requests wait in one queue, which a few endpoints with many hostnames must not fill.
+        generated = await map_concurrently(plan_all_zones, endpoint.spec.hostnames, MAX_CONCURRENT_HOSTNAMES)
         return {each.hostname: each for each in generated}, delays_s
 
     def _retry_after_s(self, request: HostnameRequest, converted: EndpointFailure) -> float:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain, islice
 from typing import Final
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
@@ -18,6 +19,7 @@ from controllers.api.endpoint import (
     OWNER_NAMESPACE_LABEL,
     EndpointProviderCapability,
     EndpointRecordSet,
+    EndpointTarget,
     HostnameSpec,
     TargetType,
     merge_options,
@@ -66,8 +68,9 @@ def select_zone(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]
 def find_zone_rejection(zone: Zone) -> Condition | None:
     """Return the Zone's Accepted=False condition if it applies to the current generation."""
     found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    rejected = found is not None and found.status is ConditionStatus.FALSE
-    return found if rejected and found is not None and found.observed_generation == zone.meta.generation else None
+    if found is None or found.observed_generation != zone.meta.generation:
+        return None
+    return found if found.status is ConditionStatus.FALSE else None
 
 
 def _creation_order(zone: Zone) -> tuple[str, str, str]:
@@ -144,19 +147,16 @@ class EndpointInputs:
         return not members or members[0].key == self.key
 
     def merged(self, hostname: str) -> HostnameSpec:
-        """Combine what the members declare. Addresses take precedence over hostname targets, which cannot be merged."""
-        specs = [each.spec.by_hostname[hostname] for each in self.members[hostname]]
-        if any(each.targets and not each.standby for each in specs):
-            specs = [each.model_copy(update={"targets": ()}) if each.standby else each for each in specs]
+        """Combine what the members declare for a hostname."""
+        specs = _without_standby_targets([each.spec.by_hostname[hostname] for each in self.members[hostname]])
         if len(specs) == 1:
             return specs[0]
-        groups = [each.targets for each in specs if each.targets]
-        addresses = dict.fromkeys(each for group in groups for each in group if each.type is TargetType.IP_ADDRESS)
+        with_targets = [each for each in specs if each.targets]
         return HostnameSpec(
             hostname=hostname,
-            targets=tuple(sorted(list(addresses)[:MAX_TARGETS], key=lambda each: each.value)) or next(iter(groups), ()),
-            options=merge_options(each.options for each in specs if each.targets),
-            records=tuple(records for each in specs for records in each.records),
+            targets=_merge_targets([each.targets or () for each in with_targets]),
+            options=merge_options(each.options for each in with_targets),
+            records=tuple(chain.from_iterable(each.records for each in specs)),
         )
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
@@ -186,40 +186,74 @@ class EndpointInputs:
         return self.context.record_sets.get(ObjectKey(self.namespace, name))
 
 
+def _without_standby_targets(specs: list[HostnameSpec]) -> list[HostnameSpec]:
+    """Remove the standby targets if there are any others."""
+    has_active_targets = any(each.targets for each in specs if not each.standby)
+    if not has_active_targets:
+        return specs
+    return [each.model_copy(update={"targets": ()}) if each.standby else each for each in specs]
+
+
+def _merge_targets(groups: Sequence[tuple[EndpointTarget, ...]]) -> tuple[EndpointTarget, ...]:
+    """Return the addresses of all groups. A CNAME has one target, so without addresses the first group wins."""
+    addresses = dict.fromkeys(each for each in chain.from_iterable(groups) if each.type is TargetType.IP_ADDRESS)
+    if addresses:
+        return tuple(sorted(islice(addresses, MAX_TARGETS), key=lambda each: each.value))
+    return groups[0] if groups else ()
+
+
 def gather(context: AppContext, informers: EndpointInformers, key: ObjectKey, namespace: str | None) -> EndpointInputs:
     """Read an endpoint's inputs from the caches. `namespace` overrides the namespace of its RecordSets."""
     target_namespace = namespace or key.namespace
-    namespaces = {name: context.namespaces.get(ObjectKey("", name)) for name in (key.namespace, target_namespace)}
     endpoint = informers.endpoints.get(key)
     hostnames = endpoint.spec.hostnames if endpoint is not None else ()
-    existing = {each.key: each for each in context.record_sets.by_index(OWNER_INDEX, key)}
-    for name in hostnames:
-        for each in context.record_sets.by_index(HOSTNAME_INDEX, (key.namespace, name)):
-            # Labels can be forged, so RecordSets in other namespaces are not shared.
-            if each.meta.namespace == target_namespace and record_set_hostname(each, context.zones) == name:
-                existing[each.key] = each
-    by_hostname: dict[str | None, list[RecordSet]] = {}
-    for _, each in sorted(existing.items()):
-        by_hostname.setdefault(record_set_hostname(each, context.zones), []).append(each)
+    by_hostname = _find_generated(context, key, hostnames, target_namespace)
     members = {}
-    for name in filter(None, {*hostnames, *by_hostname}):
-        owners = {
-            owner_key(each)
-            for each in by_hostname.get(name, ())
-            if each.meta.namespace == target_namespace and not each.deleting and not lost_conflict(each)
-        }
-        found = informers.endpoints.by_index(HOSTNAME_INDEX, (key.namespace, name))
-        members[name] = sorted(found, key=lambda each: (each.key not in owners, each.meta.creation_timestamp, each.key))
+    for hostname in filter(None, {*hostnames, *by_hostname}):
+        candidates = informers.endpoints.by_index(HOSTNAME_INDEX, (key.namespace, hostname))
+        members[hostname] = _order_members(candidates, by_hostname.get(hostname, ()), target_namespace)
+    grantees = {}
+    for name in (key.namespace, target_namespace):
+        meta = context.namespaces.get(ObjectKey("", name))
+        grantees[name] = meta.labels if meta is not None else None
     return EndpointInputs(
         key=key,
         endpoint=endpoint,
         members=members,
         by_hostname=by_hostname,
         namespace=target_namespace,
-        grantees={name: meta.labels if meta is not None else None for name, meta in namespaces.items()},
+        grantees=grantees,
         context=context,
         informers=informers,
     )
+
+
+def _find_generated(
+    context: AppContext, key: ObjectKey, hostnames: Iterable[str], target_namespace: str
+) -> dict[str | None, list[RecordSet]]:
+    """Return, by hostname, the RecordSets that an endpoint owns or shares with others in its namespace."""
+    found = {each.key: each for each in context.record_sets.by_index(OWNER_INDEX, key)}
+    for hostname in hostnames:
+        for each in context.record_sets.by_index(HOSTNAME_INDEX, (key.namespace, hostname)):
+            # The index is built from labels and an annotation, which anyone can forge on their own RecordSets.
+            if each.meta.namespace == target_namespace and record_set_hostname(each, context.zones) == hostname:
+                found[each.key] = each
+    by_hostname: dict[str | None, list[RecordSet]] = {}
+    for _, each in sorted(found.items()):
+        by_hostname.setdefault(record_set_hostname(each, context.zones), []).append(each)
+    return by_hostname
+
+
+def _order_members(
+    endpoints: Iterable[EndpointRecordSet], generated: Iterable[RecordSet], target_namespace: str
+) -> list[EndpointRecordSet]:
+    """Put the endpoint that already owns a hostname's records first, so that they keep their owner, then the oldest."""
+    owners = {
+        owner_key(each)
+        for each in generated
+        if each.meta.namespace == target_namespace and not each.deleting and not lost_conflict(each)
+    }
+    return sorted(endpoints, key=lambda each: (each.key not in owners, each.meta.creation_timestamp, each.key))
 
 
 def record_set_hostname(record_set: RecordSet, zones: Informer[Zone]) -> str | None:

@@ -18,6 +18,7 @@ from controllers.api.endpoint import (
     CONVERSION_KIND,
     DEFAULT_TTL_S,
     ENDPOINT_MANAGER,
+    EXPECTED_RECORDS_SIZE,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
     MAX_LABEL_CHARS,
@@ -31,6 +32,7 @@ from controllers.api.endpoint import (
     EndpointRecords,
     Fragment,
     HostnameSpec,
+    are_too_large,
 )
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec
@@ -50,6 +52,7 @@ from controllers.apps.endpoint.inputs import (
 from controllers.apps.shared.hostnames import validate_hostname
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.name import Fqdn, relative_to
+from zonemodel.records import RecordType
 
 DIGEST_CHARS: Final = 10
 ALTERNATE_NAMES: Final = 8
@@ -189,17 +192,20 @@ def plan_hostname(
     if any(target.value == hostname for target in request.spec.targets or ()):
         message = "The hostname is its own target, so it could not be resolved. Change the hostname or the target."
         return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, message)
-    try:
-        fragments = [*((each, {}) for each in converted), *_literal_fragments(request.spec, zone)]
-    except ValueError as error:
-        return _failed_plan(hostname, zone, EndpointReason.RECORD_SET_REJECTED, f"The records are invalid: {error}.")
+    fragments = [*converted, *_literal_fragments(request.spec, zone)]
     if not fragments:
         return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, "The hostname has no targets or records.")
-    desired = []
-    for fragment, body in fragments:
-        failure = _check_grant(zone, fragment, inputs)
-        if failure is not None:
+    # Check the grants before parsing any record data, so that a namespace without one cannot cause that work.
+    for fragment in fragments:
+        if failure := _check_grant(zone, fragment, inputs):
             return HostnamePlan(hostname, zone, failure=failure)
+    try:
+        bodies = _parse_literal_records(request.spec, inputs)
+    except ValueError as error:
+        return _failed_plan(hostname, zone, EndpointReason.RECORD_SET_REJECTED, f"The records are invalid: {error}.")
+    desired = []
+    for fragment in fragments:
+        body = bodies.get(fragment.type, {})
         each = _build_record_set(hostname, zone, fragment, body, inputs)
         if each.existing is not None and not _is_shared(each.existing, hostname, inputs):
             return _failed_plan(
@@ -214,13 +220,13 @@ def plan_hostname(
 
 def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> HostnamePlan:
     """Mark the plan as failed if merging dropped any of this endpoint's targets."""
-    others = [each.meta.name for each in inputs.members[plan.hostname] if each.key != inputs.key]
-    if not others or inputs.endpoint is None:
+    if inputs.endpoint is None:
         return plan
     own = inputs.endpoint.spec.by_hostname[plan.hostname]
     if own.standby or set(own.targets or ()).issubset(inputs.merged(plan.hostname).targets or ()):
         return plan
-    message = f"The targets cannot be merged with those of EndpointRecordSet {others[0]}. Remove the hostname from one."
+    other = next(each.meta.name for each in inputs.members[plan.hostname] if each.key != inputs.key)
+    message = f"The targets cannot be merged with those of EndpointRecordSet {other}. Remove the hostname from one."
     return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
 
 
@@ -252,13 +258,25 @@ def _conversion_input(spec: HostnameSpec, zone: Zone) -> ConversionInput | None:
     )
 
 
-def _literal_fragments(spec: HostnameSpec, zone: Zone) -> Iterator[tuple[Fragment, dict[str, Any]]]:
-    """Yield a fragment and a body for each type in `spec.records`. Raises ValueError."""
+def _literal_fragments(spec: HostnameSpec, zone: Zone) -> Iterator[Fragment]:
+    """Yield a fragment without record data for each type in `spec.records`."""
     for kind in sorted({each.type for each in spec.records}):
-        same = [each for each in spec.records if each.type == kind]
-        ttl_s = min(each.ttl or DEFAULT_TTL_S for each in same)
-        merged = EndpointRecords(type=kind, rdata=tuple(sorted({text for each in same for text in each.rdata})))
-        yield Fragment(type=kind, name=_relative_name(spec.hostname, zone), ttl=ttl_s), merged.body()
+        ttl_s = min(each.ttl or DEFAULT_TTL_S for each in spec.records if each.type == kind)
+        yield Fragment(type=kind, name=_relative_name(spec.hostname, zone), ttl=ttl_s)
+
+
+def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[RecordType, dict[str, Any]]:
+    """Return the RecordSet spec fields for each type in `spec.records`. Raises ValueError."""
+    if not spec.records:
+        return {}
+    # Admission enforces the limit for each object, but older objects and merged ones can exceed it.
+    any_member_too_large = any(each.spec.has_oversized_records for each in inputs.members[spec.hostname])
+    if any_member_too_large or are_too_large(spec.records):
+        raise ValueError(f"expected {EXPECTED_RECORDS_SIZE}")
+    texts: dict[RecordType, set[str]] = {}
+    for each in spec.records:
+        texts.setdefault(each.type, set()).update(each.rdata)
+    return {kind: EndpointRecords(type=kind, rdata=tuple(sorted(rdata))).body() for kind, rdata in texts.items()}
 
 
 def _plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:

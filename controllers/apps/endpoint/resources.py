@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Set
 from ipaddress import ip_address
 from typing import Any, Final
 
@@ -11,6 +11,7 @@ from controllers.api.crd import AGE, STATUS_COLUMNS, KindDefinition, PrinterColu
 from controllers.api.endpoint import (
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_RECORD_SETS,
+    EXPECTED_RECORDS_SIZE,
     MAX_HOSTNAMES,
     MAX_LABEL_CHARS,
     MAX_TARGETS,
@@ -39,9 +40,12 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.name import validate_domain_name
+from zonemodel.records.rdata import is_too_large
 
 Manifest = Mapping[str, Any]
 
+MAX_OVERRIDE_TARGETS: Final = 10_000
+"""Bounds the time that admission takes. A headless Service needs two targets for each Pod."""
 EXPECTED_HOSTNAME: Final = "an absolute name: lowercase, no trailing dot, xn-- for IDN; the first label may be *"
 EXPECTED_ADDRESS: Final = "an IPv4 or IPv6 address in canonical form (RFC 5952 for IPv6), without a scope ID"
 EXPECTED_TARGET_NAME: Final = "an absolute name: lowercase, no trailing dot"
@@ -84,18 +88,47 @@ def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
     for item in hostnames.items():
         errors += _validate_hostname_field(item)
     errors += validate_unique(list(hostnames.items()), lambda item: item.text, "hostname")
-    overrides, names = list(spec.child("overrides").items()), {item.text for item in hostnames.items()}
-    errors += validate_unique(overrides, lambda item: item.child("hostname").text, "hostname")
-    needs_targets = not overrides or bool(names - {item.child("hostname").text for item in overrides})
-    for item in overrides:
-        if item.child("hostname").text not in names:
-            errors.append(item.child("hostname").error("an item of spec.hostnames"))
-        has_records = bool(item.child("records").value)
+    names = {item.text for item in hostnames.items()}
+    overrides = spec.child("overrides")
+    errors += _validate_overrides(overrides, names)
+    errors += _validate_targets(targets, required=_needs_shared_targets(overrides, names))
+    return errors
+
+
+def _validate_overrides(overrides: Field, hostnames: Set[str | None]) -> Iterator[FieldError]:
+    if overrides.size > MAX_HOSTNAMES:
+        yield overrides.error(f"at most {MAX_HOSTNAMES} overrides", FieldErrorType.TOO_MANY)
+        return
+    items = list(overrides.items())
+    yield from validate_unique(items, lambda item: item.child("hostname").text, "hostname")
+    if sum(item.child("targets").size for item in items) > MAX_OVERRIDE_TARGETS:
+        yield overrides.error(f"at most {MAX_OVERRIDE_TARGETS} targets in total", FieldErrorType.TOO_MANY)
+        return
+    for item in items:
+        if item.child("hostname").text not in hostnames:
+            yield item.child("hostname").error("an item of spec.hostnames")
         if item.child("targets").present:
-            errors += _validate_targets(item.child("targets"), required=not has_records)
-        else:
-            needs_targets |= not has_records
-    return [*errors, *_validate_targets(targets, required=needs_targets)]
+            yield from _validate_targets(item.child("targets"), required=not item.child("records").value)
+    if is_too_large(_rdata_texts(items)):
+        yield overrides.error(f"{EXPECTED_RECORDS_SIZE}; split the object", FieldErrorType.TOO_LONG)
+
+
+def _rdata_texts(overrides: Iterable[Field]) -> list[str]:
+    texts = []
+    for override in overrides:
+        for records in override.child("records").items():
+            texts += [item.text or "" for item in records.child("rdata").items()]
+    return texts
+
+
+def _needs_shared_targets(overrides: Field, hostnames: Set[str | None]) -> bool:
+    """Return whether any hostname has neither targets nor records of its own."""
+    self_contained = {
+        item.child("hostname").text
+        for item in overrides.items()
+        if item.child("targets").present or item.child("records").value
+    }
+    return not self_contained or not hostnames <= self_contained
 
 
 def _validate_targets(targets: Field, *, required: bool) -> Iterator[FieldError]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -19,6 +19,7 @@ from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
+from kube.fairness import FairScheduler
 from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from kube.timestamp import utc_now
@@ -32,7 +33,7 @@ class AppContext:
     """The API client, shared informers and policy checks available to apps.
 
     `count_withdrawals` counts a Zone's RecordWithdrawals. `is_denied` returns whether a Zone is forbidden to use
-    its domain.
+    its domain. `scheduler` shares the CPU between the namespaces whose objects the apps plan.
     """
 
     client: Client
@@ -47,6 +48,7 @@ class AppContext:
     recorder: EventRecorder
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = time.monotonic
+    scheduler: FairScheduler = field(default_factory=FairScheduler)
 
 
 ControllerFactory = Callable[[], AbstractContextManager[Sequence[Controller[Any]]]]

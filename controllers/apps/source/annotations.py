@@ -7,7 +7,7 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from controllers.api.endpoint import ENDPOINT_GROUP, NO_OPTIONS, EndpointOptions, EndpointReason
+from controllers.api.endpoint import ENDPOINT_GROUP, MAX_HOSTNAMES, NO_OPTIONS, EndpointOptions, EndpointReason
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.plan import (
     KEEP,
@@ -26,6 +26,9 @@ OPTION_NAMES: Final = frozenset({"alias", "aws-evaluate-target-health", "evaluat
 COMMON_NAMES: Final = OPTION_NAMES | {"hostname", "ttl", "controller"}
 _HARMLESS_NAMES: Final = frozenset({"ttl", "record-type", "cloudflare-record-comment", "cloudflare-tags", "azure-tags"})
 """Ignoring one of these cannot change where traffic goes."""
+MAX_LIST_ITEMS: Final = 4 * MAX_HOSTNAMES
+"""The most hostnames or targets that are read from one annotation or spec. Longer lists freeze the object's records."""
+_UNCHANGED_NOTICE: Final = "Records are left unchanged until you correct or remove it."
 _ANNOTATION_ONLY: Final = "annotation-only"
 _DEFINED_ONLY: Final = "defined-hosts-only"
 _UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
@@ -49,6 +52,10 @@ class Annotations:
     def excluded(self) -> bool:
         """Whether the object belongs to another DNS controller."""
         return self.controller != CONTROLLER_NAME
+
+    def blocked_by(self, problem: str) -> Annotations:
+        """Return these settings with one more reason to leave the records unchanged."""
+        return replace(self, blockers=(*self.blockers, f"{problem}. {_UNCHANGED_NOTICE}"))
 
     def select_hostnames(self, defined: Iterable[str]) -> tuple[str, ...]:
         """Combine the hostnames in an object's spec with the annotated ones."""
@@ -80,8 +87,14 @@ def normalize_hostname(text: str) -> str:
     return text.lower().removesuffix(".") or text
 
 
+def _parse_list(text: str) -> tuple[str, ...]:
+    if text.count(",") >= MAX_LIST_ITEMS:
+        raise ValueError(f"must have at most {MAX_LIST_ITEMS} items")
+    return tuple(split_list(text))
+
+
 def _parse_names(text: str) -> tuple[str, ...]:
-    return tuple(sorted({normalize_hostname(each) for each in split_list(text)}))
+    return tuple(sorted({normalize_hostname(each) for each in _parse_list(text)}))
 
 
 def _parse_ttl(text: str) -> int:
@@ -126,8 +139,11 @@ def parse_annotations(annotations: Mapping[str, str], supported: Container[str])
     if found.options.alias is False:  # For external-dns, only a DNSEndpoint can opt out of an alias.
         found = replace(found, options=found.options.model_copy(update={"alias": None}))
     if HOSTNAMES_ANNOTATION in annotations and "hostname" in supported:
-        hostnames = tuple(split_list(annotations[HOSTNAMES_ANNOTATION]))
-        found = replace(found, hostnames=hostnames, controller=CONTROLLER_NAME)
+        found = replace(found, controller=CONTROLLER_NAME)
+        try:
+            found = replace(found, hostnames=_parse_list(annotations[HOSTNAMES_ANNOTATION]))
+        except ValueError as error:
+            found = found.blocked_by(f"{HOSTNAMES_ANNOTATION} {error}")
     return found
 
 
@@ -144,7 +160,7 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
             if name in _HARMLESS_NAMES:
                 ignored.append(f"{quoted} is ignored because it {error}. Correct or remove it.")
             else:
-                blockers.append(f"{quoted} {error}. Records are left unchanged until you correct or remove it.")
+                blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
     options = {name: values.pop(name) for name in EndpointOptions.model_fields if name in values}
     return Annotations(**values, options=EndpointOptions(**options), ignored=tuple(ignored), blockers=tuple(blockers))
 

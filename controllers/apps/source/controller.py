@@ -66,6 +66,7 @@ class SourceController(Generic[T]):
     def __init__(self, source: Source[T], context: SourceContext) -> None:
         self._source = source
         self._endpoints = context.endpoints
+        self._scheduler = context.app.scheduler
         self._writer = EndpointWriter(context, source.ref)
         self.controller: Controller[ObjectKey] = Controller(
             f"endpoint-{source.ref.kind.lower()}", self.reconcile, workers=WORKERS, max_cooldown_s=1.0
@@ -85,9 +86,13 @@ class SourceController(Generic[T]):
         source = self._source
         if not source.objects.synced.is_set():
             return Requeue(CACHE_SYNC_RETRY_S)
-        obj, existing = source.objects.get(key), self._endpoints.get(endpoint_key(source.ref, key))
-        if obj is not None and not obj.meta.deleting:
-            desired = source.plan(obj, existing.spec.by_hostname if existing is not None else {})
+        async with self._scheduler.turn(group=key.namespace, member=(source.ref.kind, key.name)):
+            obj = source.objects.get(key)
+            existing = self._endpoints.get(endpoint_key(source.ref, key))
+            desired = None
+            if obj is not None and not obj.meta.deleting:
+                desired = source.plan(obj, existing.spec.by_hostname if existing is not None else {})
+        if obj is not None and desired is not None:
             return await self._writer.sync(obj.meta, desired, existing)
         if key not in source.objects.undecodable:
             await self._writer.delete(key, existing)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from controllers.api.endpoint import CONVERTED_TYPES, EndpointRecords, TargetType, merge_options
+from controllers.api.endpoint import CONVERTED_TYPES, EXPECTED_RECORDS_SIZE, EndpointRecords, TargetType, merge_options
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import (
+    MAX_LIST_ITEMS,
     OPTION_NAMES,
     Annotations,
     normalize_hostname,
@@ -29,7 +31,7 @@ from controllers.apps.source.plan import (
 from kube.informer import Informer
 from kube.objects import ObjectMeta, ResourceRef
 from zonemodel.records import RecordType
-from zonemodel.records.rdata import format_rdata
+from zonemodel.records.rdata import MAX_PARTS, format_rdata, is_too_large
 
 DNS_ENDPOINTS: Final = ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint")
 
@@ -45,26 +47,55 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class DnsEndpoint:
-    """A DNSEndpoint's entries by hostname."""
+    """A DNSEndpoint's entries by hostname. An object that is `too_large` to read has none."""
 
     meta: ObjectMeta
     entries: Mapping[str, Sequence[Entry]]
+    too_large: bool = False
 
 
 def parse_dns_endpoint(obj: Mapping[str, Any]) -> DnsEndpoint:
+    meta = ObjectMeta.parse(obj)
+    items = [item for item in (obj.get("spec") or {}).get("endpoints") or () if item]
+    if _is_too_large(items):
+        return DnsEndpoint(meta, {}, too_large=True)
     entries: dict[str, list[Entry]] = {}
-    for item in filter(None, (obj.get("spec") or {}).get("endpoints") or ()):
-        pairs = [(each.get("name", ""), each.get("value", "")) for each in item.get("providerSpecific") or ()]
-        fields = {"ttl": item.get("recordTTL"), "setIdentifier": item.get("setIdentifier")}
-        pairs += [(name, str(value)) for name, value in fields.items() if value]
-        settings = parse_settings(pairs, OPTION_NAMES | {"ttl"})
-        entry = Entry(item.get("recordType", ""), tuple(map(str, item.get("targets") or ())), settings)
-        entries.setdefault(normalize_hostname(item.get("dnsName") or "."), []).append(entry)
-    return DnsEndpoint(ObjectMeta.parse(obj), entries)
+    for item in items:
+        entries.setdefault(normalize_hostname(item.get("dnsName") or "."), []).append(_parse_entry(item))
+    return DnsEndpoint(meta, entries)
+
+
+def _is_too_large(items: Sequence[Mapping[str, Any]]) -> bool:
+    """Return whether reading the entries would take too long. This runs before any grant is checked."""
+    if len(items) > MAX_LIST_ITEMS:
+        return True
+    values = sum(len(item.get("targets") or ()) + len(item.get("providerSpecific") or ()) for item in items)
+    if values > MAX_PARTS:
+        return True
+    texts = []
+    for item in items:
+        if item.get("recordType") in CONVERTED_TYPES:
+            continue
+        for text in map(str, item.get("targets") or ()):
+            is_plain_text = item.get("recordType") == RecordType.TXT and not text.startswith('"')
+            texts.append(json.dumps(text) if is_plain_text else text)
+    return is_too_large(texts)
+
+
+def _parse_entry(item: Mapping[str, Any]) -> Entry:
+    pairs = [(each.get("name", ""), each.get("value", "")) for each in item.get("providerSpecific") or ()]
+    fields = {"ttl": item.get("recordTTL"), "setIdentifier": item.get("setIdentifier")}
+    pairs += [(name, str(value)) for name, value in fields.items() if value]
+    settings = parse_settings(pairs, OPTION_NAMES | {"ttl"})
+    return Entry(item.get("recordType", ""), tuple(map(str, item.get("targets") or ())), settings)
 
 
 def plan_dns_endpoint(obj: DnsEndpoint, published: Published) -> DesiredEndpoint:
     """Compute a DNSEndpoint's endpoint. An unusable entry freezes only its own hostname."""
+    annotations = parse_annotations(obj.meta.annotations, ())
+    if obj.too_large:
+        problem = f"spec.endpoints must have at most {MAX_LIST_ITEMS} entries, and {EXPECTED_RECORDS_SIZE}"
+        annotations = annotations.blocked_by(problem)
     hostnames: dict[str, DesiredHostname] = {}
     warnings: list[SourceWarning] = []
     skipped: list[SkippedHostname] = []
@@ -76,7 +107,7 @@ def plan_dns_endpoint(obj: DnsEndpoint, published: Published) -> DesiredEndpoint
             hostnames[hostname] = KEEP if blocked else _plan_hostname(entries)
         except ValueError as error:
             hostnames[hostname] = DesiredHostname(Targets(errors=(f"{hostname}: {error}",)))
-    return parse_annotations(obj.meta.annotations, ()).apply(DesiredEndpoint(hostnames, skipped, warnings), published)
+    return annotations.apply(DesiredEndpoint(hostnames, skipped, warnings), published)
 
 
 def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
@@ -105,8 +136,13 @@ def _validate_targets(entry: Entry) -> None:
         targets = classify_targets([text])
         if targets.errors:
             raise ValueError(targets.errors[0])
-        actual = "CNAME" if targets.valid[0].type is TargetType.HOSTNAME else "AAAA" if ":" in text else "A"
-        if actual != entry.type and not (actual == "CNAME" and entry.settings.options.alias):
+        if targets.valid[0].type is TargetType.IP_ADDRESS:
+            actual = "AAAA" if ":" in text else "A"
+        elif entry.settings.options.alias:
+            continue  # An alias to a hostname has the type A or AAAA.
+        else:
+            actual = "CNAME"
+        if actual != entry.type:
             raise ValueError(f"target {text!r} requires recordType {actual}, got {entry.type}")
 
 

@@ -14,8 +14,10 @@ from controllers.apps.source.gateway_plan import (
     HTTP_ROUTES,
     ROUTE_SOURCES,
     Gateway,
+    NamespaceLabels,
     Route,
     RouteAcceptance,
+    allows_namespace,
     could_attach,
     evaluate_route,
     parse_gateway,
@@ -60,11 +62,12 @@ class GatewayPlanner:
     def plan(self, gateway: Gateway, published: Published) -> DesiredEndpoint:
         """Compute a Gateway's endpoint. A hostname that moves is kept until the other Gateway publishes it."""
         loading = any(map(is_loading, self._routes))
-        undecodable = any(each.get(key) is None for each in self._routes for key in each.undecodable)
+        labels = {name.name: meta.labels for name, meta in self._context.namespaces.items()}
+        undecodable = self._may_have_unread_route(gateway, labels)
         desired = plan_endpoint(
             gateway,
             [route for routes in self._routes for route in routes.by_index(GATEWAY_INDEX, gateway.meta.key)],
-            {name.name: meta.labels for name, meta in self._context.namespaces.items()},
+            labels,
             published,
             self._context.wall_clock(),
             self._grace_s,
@@ -76,6 +79,15 @@ class GatewayPlanner:
         if moving or loading:
             return replace(desired, hostnames={**desired.hostnames, **moving}, requeue_after_s=POLL_S)
         return desired
+
+    def _may_have_unread_route(self, gateway: Gateway, labels: NamespaceLabels) -> bool:
+        """Return whether a route that has never been decoded is in a namespace that the Gateway allows."""
+        namespaces = {key.namespace for each in self._routes for key in each.undecodable if each.get(key) is None}
+        return any(
+            allows_namespace(listener, gateway, namespace, labels.get(namespace))
+            for namespace in namespaces
+            for listener in gateway.listeners
+        )
 
     def _all_routes(self) -> Iterator[Route]:
         return (route for routes in self._routes for _, route in routes.items())

@@ -292,45 +292,73 @@ def plan_endpoint(
     `published` holds the current hostnames. Those of routes with unknown acceptance are kept, as are those of
     `unread_sources`, which are disabled or could not read all their routes. `labels` maps namespaces to their labels.
     """
-    accepted: dict[str, list[EndpointOptions]] = {}
-    sources: dict[str, set[str]] = {}
-    for name, spec in published.items():
-        if unread := {each for each in spec.sources or ["gateway"] if each in unread_sources}:
-            accepted[name], sources[name] = [spec.options], unread
-    frozen: set[str] = set()
+    requests = _HostnameRequests(gateway, published)
+    requests.keep_unread(unread_sources)
     warnings: list[SourceWarning] = []
-    skipped, disallowed = _SkippedHostnames(), _SkippedHostnames()
     delays_s = []
     for route in sorted((each for each in routes if each.active), key=lambda each: each.meta.key):
         evaluation = evaluate_route(route, now, grace_s)
         if evaluation.requeue_after_s is not None:
             delays_s.append(evaluation.requeue_after_s)
-        matched = route_hostnames(gateway, route, labels.get(route.meta.namespace))
-        # Any route can reference a Gateway, so routes that no listener allows get only the remaining status
-        # entries.
-        bucket = skipped if is_route_allowed(gateway, route, labels.get(route.meta.namespace)) else disallowed
-        bucket.add(route, _skip_unmatched(gateway, route, matched))
         warnings += route.annotations.warnings(ObjectReference.from_meta(route.ref, route.meta))
-        if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
-            skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
-            matched = matched & published.keys() if evaluation.acceptance is RouteAcceptance.UNKNOWN else set()
-        for name in matched:
-            sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
-        if route.annotations.blockers:
-            skipped.add(route, route.annotations.skip(matched))
-            frozen |= matched & published.keys()
-        else:
-            for name in matched:
-                accepted.setdefault(name, []).append(route.annotations.options)
-    # A blocked route must not stop another route's hostname from following the Gateway.
-    hostnames = dict.fromkeys(frozen, KEEP)
-    for name, options in accepted.items():
-        retained = [published[name].options] if name in frozen else []
-        recorded = None if sources[name] == {"gateway"} else tuple(sorted(sources[name]))
-        hostnames[name] = DesiredHostname(gateway.addresses, merge_options(options + retained), sources=recorded)
-    reported = skipped.select(hostnames) + disallowed.select(hostnames)
-    desired = DesiredEndpoint(hostnames, reported, warnings, min(delays_s, default=None))
+        requests.add_route(route, evaluation, labels.get(route.meta.namespace))
+    hostnames = requests.build_hostnames()
+    desired = DesiredEndpoint(hostnames, requests.select_skipped(hostnames), warnings, min(delays_s, default=None))
     return gateway.annotations.apply(desired, published)
+
+
+class _HostnameRequests:
+    """The hostnames that the routes of one Gateway request."""
+
+    def __init__(self, gateway: Gateway, published: Published) -> None:
+        self._gateway = gateway
+        self._published = published
+        self._options: dict[str, list[EndpointOptions]] = {}
+        self._sources: dict[str, set[str]] = {}
+        self._frozen: set[str] = set()
+        self._skipped = _SkippedHostnames()
+        self._disallowed = _SkippedHostnames()
+
+    def keep_unread(self, unread_sources: Container[str]) -> None:
+        """Request the published hostnames that came from a source whose routes are unknown."""
+        for name, spec in self._published.items():
+            if unread := {each for each in spec.sources or ["gateway"] if each in unread_sources}:
+                self._options[name] = [spec.options]
+                self._sources[name] = unread
+
+    def add_route(self, route: Route, evaluation: RouteEvaluation, labels: Mapping[str, str] | None) -> None:
+        """Record a route's hostnames, and the reasons for those that it cannot have."""
+        matched = route_hostnames(self._gateway, route, labels)
+        # Any route can reference a Gateway, so routes that no listener allows get only the remaining status entries.
+        report = self._skipped if is_route_allowed(self._gateway, route, labels) else self._disallowed
+        report.add(route, _skip_unmatched(self._gateway, route, matched))
+        if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
+            self._skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
+            if evaluation.acceptance is RouteAcceptance.REJECTED:
+                return
+            matched &= self._published.keys()
+        for name in matched:
+            self._sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
+        if route.annotations.blockers:
+            self._skipped.add(route, route.annotations.skip(matched))
+            self._frozen |= matched & self._published.keys()
+            return
+        for name in matched:
+            self._options.setdefault(name, []).append(route.annotations.options)
+
+    def build_hostnames(self) -> dict[str, DesiredHostname]:
+        hostnames = dict.fromkeys(self._frozen, KEEP)
+        # A blocked route must not stop another route's hostname from following the Gateway.
+        for name, options in self._options.items():
+            retained = [self._published[name].options] if name in self._frozen else []
+            sources = None if self._sources[name] == {"gateway"} else tuple(sorted(self._sources[name]))
+            merged = merge_options(options + retained)
+            hostnames[name] = DesiredHostname(self._gateway.addresses, merged, sources=sources)
+        return hostnames
+
+    def select_skipped(self, accepted: Container[str]) -> list[SkippedHostname]:
+        """Return the status entries for the hostnames outside `accepted`, in order of importance."""
+        return self._skipped.select(accepted) + self._disallowed.select(accepted)
 
 
 class _SkippedHostnames:
@@ -371,12 +399,12 @@ def route_hostnames(gateway: Gateway, route: Route, labels: Mapping[str, str] | 
 
 
 def _attached_listeners(gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> Iterator[Listener]:
-    for parent in route.parents:
-        if not parent.is_gateway or parent.key != gateway.meta.key:
-            continue
-        for listener in gateway.listeners:
-            if _matches_listener(parent, listener) and _allows_route(listener, gateway, route, labels):
-                yield listener
+    """Yield each listener that the route references and that allows it, once."""
+    parents = [each for each in route.parents if each.is_gateway and each.key == gateway.meta.key]
+    for listener in gateway.listeners:
+        is_referenced = any(_matches_listener(parent, listener) for parent in parents)
+        if is_referenced and _allows_route(listener, gateway, route, labels):
+            yield listener
 
 
 def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
@@ -388,13 +416,18 @@ def _matches_listener(parent: ParentRef, listener: Listener) -> bool:
 def _allows_route(listener: Listener, gateway: Gateway, route: Route, labels: Mapping[str, str] | None) -> bool:
     if listener.protocol not in PROTOCOLS[route.ref] or (listener.kinds and route.ref.kind not in listener.kinds):
         return False
+    return allows_namespace(listener, gateway, route.meta.namespace, labels)
+
+
+def allows_namespace(listener: Listener, gateway: Gateway, namespace: str, labels: Mapping[str, str] | None) -> bool:
+    """Return whether a listener accepts routes from a namespace. `labels` is None if the namespace is unknown."""
     match listener.namespaces:
         case "All":
             return True
         case "Selector":
             return labels is not None and listener.selector is not None and selector_matches(listener.selector, labels)
         case "Same":
-            return route.meta.namespace == gateway.meta.namespace
+            return namespace == gateway.meta.namespace
         case _:
             return False
 

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import IntEnum
 from itertools import chain, islice, product
 from typing import Any, Final
 
 from controllers.api.endpoint import MAX_HOSTNAMES
 from controllers.api.group import ENDPOINT_SLICES, SERVICES
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
-from controllers.apps.source.annotations import COMMON_NAMES, Annotations, parse_annotations
+from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, is_loading
 from controllers.apps.source.plan import (
     KEEP,
@@ -58,16 +59,25 @@ class Service:
         return self.selector.items() <= pod.labels.items()
 
 
+class PodHealth(IntEnum):
+    """How well a Pod can take traffic, from worst to best. A TERMINATING Pod is still ready."""
+
+    NOT_RUNNING = 0
+    RUNNING = 1
+    TERMINATING = 2
+    READY = 3
+
+
 @dataclass(frozen=True, slots=True)
 class Pod:
-    """The Pod fields that affect DNS. `health` counts how many of running, ready and not terminating hold, in order."""
+    """The Pod fields that affect DNS."""
 
     namespace: str
     labels: Mapping[str, str]
     hostname: str
     node: str
     targets: tuple[str, ...]
-    health: int
+    health: PodHealth
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +95,9 @@ def parse_service(obj: Mapping[str, Any]) -> Service:
     meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
     cluster_ip = parse_targets({spec.get("clusterIP", "")} - {"", "None"}, ())
     external_ips = spec.get("externalIPs")
+    selector = spec.get("selector") or {}
+    if max(len(external_ips or ()), len(selector)) > MAX_LIST_ITEMS:
+        raise ValueError(f"spec.externalIPs and spec.selector: must have at most {MAX_LIST_ITEMS} entries")
     match spec.get("type"):
         case "LoadBalancer":
             source, addresses = (
@@ -103,7 +116,7 @@ def parse_service(obj: Mapping[str, Any]) -> Service:
         source,
         addresses,
         cluster_ip,
-        selector=spec.get("selector") or {},
+        selector=selector,
         local_traffic=spec.get("externalTrafficPolicy") == "Local",
         publish_not_ready=bool(spec.get("publishNotReadyAddresses")),
     )
@@ -112,7 +125,12 @@ def parse_service(obj: Mapping[str, Any]) -> Service:
 def _parse_pod(obj: Mapping[str, Any]) -> Pod:
     meta, spec, status = ObjectMeta.parse(obj), obj.get("spec") or {}, obj.get("status") or {}
     ready = any((each["type"], each["status"]) == ("Ready", "True") for each in status.get("conditions") or ())
-    health = [status.get("phase") == "Running", ready, not meta.deleting, False].index(False)
+    if status.get("phase") != "Running":
+        health = PodHealth.NOT_RUNNING
+    elif not ready:
+        health = PodHealth.RUNNING
+    else:
+        health = PodHealth.TERMINATING if meta.deleting else PodHealth.READY
     targets = parse_annotations(meta.annotations, {"target"}).targets
     return Pod(meta.namespace, meta.labels, spec.get("hostname", ""), spec.get("nodeName", ""), targets, health)
 
@@ -139,6 +157,13 @@ def _parse_slice(obj: Mapping[str, Any]) -> list[Backend]:
     ]
 
 
+def _lacks_cluster_ip(service: Service, internal: bool) -> bool:
+    """Return whether the hostnames should point to the cluster IP, but the Service has none."""
+    if service.annotations.targets or service.cluster_ip.valid:
+        return False
+    return service.source == "clusterip" or (internal and service.source == "service")
+
+
 class ServicePlanner:
     """The mapping from Services to endpoints, and the informers that it reads."""
 
@@ -162,34 +187,53 @@ class ServicePlanner:
         self.source = Source(SERVICES, self._services, self.plan, related)
 
     def plan(self, service: Service, published: Published) -> DesiredEndpoint:
-        annotations = service.annotations
-        if service.has_hostnames and any(map(is_loading, self._related.get(service.source, ()))):
+        """Compute a Service's endpoint from its `hostname` and `internal-hostname` annotations."""
+        related = self._related.get(service.source, ())
+        if service.has_hostnames and any(map(is_loading, related)):
             return DesiredEndpoint(dict.fromkeys(published, KEEP), requeue_after_s=CACHE_SYNC_RETRY_S)
-        found: dict[str, list[Targets]] = {}
-        hostnames: dict[str, DesiredHostname] = {}
+        annotations = service.annotations
+        public = self._plan_names(service, annotations.hostnames, published, internal=False)
+        internal = self._plan_names(service, annotations.internal_hostnames, published, internal=True)
+        hostnames = dict(public.hostnames)
+        for name, desired in internal.hostnames.items():
+            # A name in both annotations gets the targets of both.
+            targets = [each.targets for each in (hostnames.get(name), desired) if each is not None]
+            hostnames[name] = replace(desired, targets=merge_targets(targets))
+        desired_endpoint = DesiredEndpoint(hostnames, warnings=[*public.warnings, *internal.warnings])
+        return annotations.apply(desired_endpoint, published)
+
+    def _plan_names(
+        self, service: Service, names: Sequence[str], published: Published, *, internal: bool
+    ) -> DesiredEndpoint:
+        """Plan the hostnames of one of the two annotations."""
+        if not names:
+            return DesiredEndpoint()
+        source = self._select_source(service, internal)
+        if source not in self._enabled:
+            message = f"Publishing {names[0]} for this type of Service requires --{source}-source-enabled."
+            kept = dict.fromkeys(self._from_disabled_source(set(names), published), KEEP)
+            return DesiredEndpoint(kept, warnings=[SourceWarning("EndpointHostnameLeftOut", message)])
         warnings = []
-        for names, internal in ((annotations.hostnames, False), (annotations.internal_hostnames, True)):
-            if not names:
-                continue
-            explicit = annotations.targets or (internal and service.source == "clusterip")
-            source = "service" if explicit and "service" in self._enabled else service.source
-            if source not in self._enabled:
-                message = f"Publishing {names[0]} for this type of Service requires --{source}-source-enabled."
-                warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
-                hostnames |= dict.fromkeys(self._from_disabled_source(set(names), published), KEEP)
-                continue
-            uses_cluster_ip = service.source == "clusterip" or (internal and service.source == "service")
-            if uses_cluster_ip and not (annotations.targets or service.cluster_ip.valid):
-                message = f"Publishing {names[0]} requires spec.clusterIP or a target annotation."
-                warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
-            template = DesiredHostname(options=annotations.options, sources=None if source == "service" else (source,))
-            for (prefix, targets), name in islice(
-                product(self._find_targets(service, internal), names), MAX_CANDIDATES
-            ):
-                found.setdefault(prefix + name, []).append(targets)
-                hostnames[prefix + name] = template
-        hostnames |= {name: replace(hostnames[name], targets=merge_targets(each)) for name, each in found.items()}
-        return annotations.apply(DesiredEndpoint(hostnames, warnings=warnings), published)
+        if _lacks_cluster_ip(service, internal):
+            message = f"Publishing {names[0]} requires spec.clusterIP or a target annotation."
+            warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
+        found: dict[str, list[Targets]] = {}
+        candidates = product(self._find_targets(service, internal), names)
+        for (prefix, targets), name in islice(candidates, MAX_CANDIDATES):
+            found.setdefault(prefix + name, []).append(targets)
+        template = DesiredHostname(
+            options=service.annotations.options, sources=None if source == "service" else (source,)
+        )
+        hostnames = {name: replace(template, targets=merge_targets(each)) for name, each in found.items()}
+        return DesiredEndpoint(hostnames, warnings=warnings)
+
+    def _select_source(self, service: Service, internal: bool) -> str:
+        """Return the source that must be enabled. The default one suffices if the annotations name the address."""
+        names_cluster_ip = internal and service.source == "clusterip"
+        is_explicit = bool(service.annotations.targets) or names_cluster_ip
+        if is_explicit and "service" in self._enabled:
+            return "service"
+        return service.source
 
     def _from_disabled_source(self, names: set[str], published: Published) -> Iterator[str]:
         """Yield those of `names`, and their per-Pod hostnames, that a source published before it was disabled."""
@@ -228,8 +272,9 @@ class ServicePlanner:
         nodes = {key.name: addresses for key, addresses in self._nodes.items()}
         if service.local_traffic:
             pods = self._pods.by_index(NAMESPACE_INDEX, service.meta.namespace)
-            pods = [pod for pod in pods if pod.health and pod.node in nodes and service.selects(pod)]
-            best = max((pod.health for pod in pods), default=0)
+            running = [pod for pod in pods if pod.health is not PodHealth.NOT_RUNNING]
+            pods = [pod for pod in running if pod.node in nodes and service.selects(pod)]
+            best = max((pod.health for pod in pods), default=PodHealth.NOT_RUNNING)
             nodes = {pod.node: nodes[pod.node] for pod in pods if pod.health == best}
         addresses = list(chain.from_iterable(nodes.values()))
         preferred = "ExternalIP" if "ExternalIP" in dict(addresses) else "InternalIP"

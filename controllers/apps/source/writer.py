@@ -116,34 +116,37 @@ class EndpointWriter:
 
         A hostname whose targets are all invalid keeps its published state indefinitely.
         """
-        now, previous = self._context.clock(), self._kept_since.pop(owner, {})
+        now = self._context.clock()
+        previous = self._kept_since.pop(owner, {})
         key = endpoint_key(self._ref, owner)
         self._awaiting_targets.pop(key, None)
-        specs, delay_s = [], math.inf
-        for name, each in hostnames.items():
-            if each.targets.valid or each.records:
-                specs.append(
-                    HostnameSpec(
-                        hostname=name,
-                        targets=each.targets.valid,
-                        options=each.options,
-                        records=each.records,
-                        sources=each.sources,
-                    )
-                )
-            else:
-                remaining_s = (
-                    math.inf if each.targets.unknown else self._grace_s if each.keep_s is None else each.keep_s
-                )
-                if remaining_s < math.inf:
-                    since = self._kept_since.setdefault(owner, {})[name] = previous.get(name, now)
-                    remaining_s -= now - since
-                    if name not in published and remaining_s > 0:
-                        self._awaiting_targets.setdefault(key, {})[name] = now + remaining_s
-                if name in published and remaining_s > 0:
-                    specs.append(published[name].model_copy(update={"standby": each.standby or None}))
-                    delay_s = min(delay_s, remaining_s)
+        specs = []
+        delay_s = math.inf
+        for name, desired in hostnames.items():
+            if desired.targets.valid or desired.records:
+                specs.append(_build_hostname(name, desired))
+                continue
+            remaining_s = self._keep_time_s(desired)
+            has_deadline = remaining_s < math.inf
+            if has_deadline:
+                since = previous.get(name, now)
+                self._kept_since.setdefault(owner, {})[name] = since
+                remaining_s -= now - since
+            if remaining_s <= 0:
+                continue
+            if name in published:
+                specs.append(published[name].model_copy(update={"standby": desired.standby or None}))
+                delay_s = min(delay_s, remaining_s)
+            elif has_deadline:
+                # The object may be replacing another one, whose records stay until this one has targets.
+                self._awaiting_targets.setdefault(key, {})[name] = now + remaining_s
         return specs, delay_s
+
+    def _keep_time_s(self, desired: DesiredHostname) -> float:
+        """Return how long a hostname without targets keeps its published state."""
+        if desired.targets.unknown:
+            return math.inf
+        return self._grace_s if desired.keep_s is None else desired.keep_s
 
     async def delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
         """Clean up after a deleted object, unless its EndpointRecordSet changed since it was read. Raises KubeError."""
@@ -193,6 +196,16 @@ class EndpointWriter:
             counts[regarding] += 1
             if counts[regarding] <= MAX_WARNING_EVENTS:
                 self._context.recorder.event(regarding, EventType.WARNING, each.reason, each.message)
+
+
+def _build_hostname(name: str, desired: DesiredHostname) -> HostnameSpec:
+    return HostnameSpec(
+        hostname=name,
+        targets=desired.targets.valid,
+        options=desired.options,
+        records=desired.records,
+        sources=desired.sources,
+    )
 
 
 def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:

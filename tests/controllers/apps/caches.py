@@ -1,0 +1,122 @@
+"""Informer caches that a test fills by hand, to exercise one decision of the endpoint controllers without an API server."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import count
+from typing import Any, TypeVar
+from unittest.mock import AsyncMock, MagicMock
+
+from controllers.api.endpoint import (
+    ENDPOINT_MANAGER,
+    HOSTNAME_ANNOTATION,
+    MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+    EndpointRecordSet,
+)
+from controllers.api.group import CORE_FINALIZER
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
+from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_request, plan_hostname
+from controllers.apps.shared.context import AppContext
+from controllers.core.declaration.grant import evaluate_grants
+from controllers.core.withdrawal.informer import WithdrawalInformers
+from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from kube.client import WatchEvent, WatchEventType
+from kube.informer import Informer
+from kube.objects import ObjectKey
+
+T = TypeVar("T")
+NAMESPACE = "default"
+HOSTNAME = "app.example.test"
+DELETING: dict[str, Any] = {"deletionTimestamp": "2020-01-01T00:00:00Z"}
+_VERSIONS = count(1)
+
+
+def store(informer: Informer[T], name: str, body: Mapping[str, Any], **metadata: Any) -> T:
+    """Put an object into a cache as a watch would, and return it decoded."""
+    defaults = {"namespace": NAMESPACE, "uid": name, "generation": 2, "resourceVersion": str(next(_VERSIONS))}
+    obj = {**body, "metadata": {"name": name, **defaults, **metadata}}
+    informer._store_event(WatchEvent(WatchEventType.MODIFIED, obj))
+    decoded = informer.get(ObjectKey.parse(obj))
+    assert decoded is not None, informer.undecodable
+    return decoded
+
+
+def status(kind: str, value: str, reason: str, generation: int = 2) -> dict[str, Any]:
+    condition = {"type": kind, "status": value, "reason": reason, "message": "", "observedGeneration": generation}
+    return {"observedGeneration": generation, "conditions": [condition]}
+
+
+def owner_labels(endpoint: str = "one") -> dict[str, str]:
+    return {MANAGED_BY_LABEL: ENDPOINT_MANAGER, OWNER_NAMESPACE_LABEL: NAMESPACE, OWNER_NAME_LABEL: endpoint}
+
+
+class Caches:
+    """The caches of the endpoint app, with the namespace `default` and the hosted provider's conversion."""
+
+    def __init__(self) -> None:
+        self.client = AsyncMock()
+        withdrawals = WithdrawalInformers.from_client(self.client)
+        core = CoreInformers.from_client(self.client, withdrawals)
+        self.context = AppContext(
+            client=self.client,
+            providers=core.providers,
+            zones=core.zones,
+            record_sets=core.record_sets,
+            namespaces=core.namespaces,
+            withdrawals=withdrawals.claims,
+            count_withdrawals=lambda zone: 0,
+            evaluate_grant=evaluate_grants,
+            is_denied=lambda zone: False,
+            recorder=MagicMock(),
+        )
+        self.informers = EndpointInformers.create(self.context)
+        store(core.namespaces, NAMESPACE, {}, namespace="")
+        store(self.informers.capabilities, "hosted", HOSTED.capability(), namespace="")
+
+    def zone(self, name: str = "zone", status: object = None, **metadata: Any) -> Zone:
+        spec = {"domainName": "example.test", "zoneClassRef": {"name": "class"}, "provider": HOSTED.provider.dump()}
+        return store(self.context.zones, name, {"spec": spec, "status": status}, **metadata)
+
+    def endpoint(
+        self, name: str = "one", target: str = "192.0.2.1", override: Mapping[str, Any] | None = None, **metadata: Any
+    ) -> EndpointRecordSet:
+        targets = [{"type": "IPAddress" if target[0].isdigit() else "Hostname", "value": target}]
+        spec = {"hostnames": [HOSTNAME], "targets": targets, "overrides": [{"hostname": HOSTNAME, **(override or {})}]}
+        return store(self.informers.endpoints, name, {"spec": spec}, **metadata)
+
+    def record_set(
+        self, name: str = "generated", spec: Mapping[str, Any] | None = None, status: object = None, **metadata: Any
+    ) -> RecordSet:
+        """Store what the endpoint `one` generates by default, with the given differences."""
+        default_spec = {
+            "zoneRef": {"namespace": NAMESPACE, "name": "zone"},
+            "provider": HOSTED.provider.dump(),
+            "name": "app",
+            "type": "A",
+            "ttl": 300,
+            "a": {"addresses": ["192.0.2.1"]},
+        }
+        defaults = {
+            "labels": owner_labels(),
+            "annotations": {HOSTNAME_ANNOTATION: HOSTNAME},
+            "finalizers": [CORE_FINALIZER],
+        }
+        body = {"spec": {**default_spec, **(spec or {})}, "status": status}
+        return store(self.context.record_sets, name, body, **(defaults | metadata))
+
+    def inputs(self, endpoint: str = "one") -> EndpointInputs:
+        return gather(self.context, self.informers, ObjectKey(NAMESPACE, endpoint), None)
+
+    def plan(self, endpoint: str = "one") -> HostnamePlan:
+        inputs = self.inputs(endpoint)
+        request = build_request(HOSTNAME, inputs)
+        if not isinstance(request, HostnameRequest):
+            return request
+        fragments = HOSTED.convert(request.input) if request.input else ()
+        assert isinstance(fragments, tuple)
+        return plan_hostname(request, fragments, inputs)

@@ -1,0 +1,317 @@
+"""Tests for the individual rules that decide which RecordSets an endpoint owns, writes, deletes and reports."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+from unittest.mock import MagicMock
+
+import pytest
+
+from controllers.api.condition import STALLED
+from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL, EndpointReason
+from controllers.api.group import GO_ENDPOINT_FINALIZER
+from controllers.apps.endpoint import writer
+from controllers.apps.endpoint.controller import RECORDS_RETAINED_MESSAGE, EndpointController, build_status
+from controllers.apps.endpoint.conversion_api import parse_front_proxy
+from controllers.apps.endpoint.conversion_client import CACHE_TTL_S, EndpointConversionClient, EndpointFailure
+from controllers.apps.endpoint.inputs import find_zone_rejection, owner_key
+from controllers.apps.endpoint.plan import (
+    HostnamePlan,
+    HostnameRequest,
+    build_request,
+    find_orphans,
+    previous_zones,
+    removed_hostnames,
+    report_unused_targets,
+)
+from controllers.apps.endpoint.resources import MAX_OVERRIDE_TARGETS, validate_endpoint
+from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from kube.informer import Change
+from kube.objects import ObjectKey, ObjectMeta
+from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, owner_labels, status, store
+
+ONE = ObjectKey(NAMESPACE, "one")
+OTHER_ADDRESS = {"a": {"addresses": ["192.0.2.9"]}}
+IN_OLD_ZONE = {"zoneRef": {"namespace": NAMESPACE, "name": "zz-old"}}
+CNAME = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
+PROGRAMMED = status("Programmed", "True", "Programmed")
+EXPENSIVE_RECORDS = {"records": [{"type": "HIP", "rdata": ["2 00 AA== " + ". " * 650_000]}]}
+
+
+@pytest.fixture
+def caches() -> Caches:
+    found = Caches()
+    found.zone()
+    found.endpoint()
+    return found
+
+
+@pytest.fixture
+def controller(caches: Caches) -> EndpointController:
+    return EndpointController(caches.context, caches.informers, DeletionDelay(0), None, timeout_s=1)
+
+
+def reason(plan: HostnamePlan) -> EndpointReason | None:
+    return plan.failure.reason if plan.failure else None
+
+
+def report(caches: Caches, plan: HostnamePlan) -> dict[str, Any]:
+    inputs = caches.inputs()
+    assert inputs.endpoint is not None
+    return build_status(inputs.endpoint, inputs, {HOSTNAME: plan}, "2020-01-01T00:00:00Z").dump()
+
+
+@pytest.mark.parametrize("label", [MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL])
+def test_record_set_is_generated_only_with_all_owner_labels(caches: Caches, label: str) -> None:
+    assert owner_key(caches.record_set()) == ONE
+    assert owner_key(caches.record_set(labels={**owner_labels(), label: ""})) is None
+
+
+@pytest.mark.parametrize("forgery", [{"namespace": "intruder"}, {"spec": {"name": "another"}}])
+def test_forged_labels_do_not_share_a_record_set(caches: Caches, forgery: dict[str, Any]) -> None:
+    caches.record_set(labels=owner_labels("sibling"), **forgery)
+    assert caches.inputs().by_hostname == {}
+
+
+def test_rejection_of_an_earlier_zone_generation_is_ignored(caches: Caches) -> None:
+    assert find_zone_rejection(caches.zone(status=status("Accepted", "False", "ZoneConflict"))) is not None
+    assert find_zone_rejection(caches.zone(status=status("Accepted", "False", "ZoneConflict", generation=1))) is None
+
+
+def test_terminating_zone_is_reported_as_such_even_if_it_is_rejected(caches: Caches) -> None:
+    caches.zone(status=status("Accepted", "False", "ZoneConflict"), **DELETING)
+    assert reason(caches.plan()) is EndpointReason.ZONE_DELETING
+
+
+def test_only_the_desired_live_record_set_counts_as_programmed(caches: Caches) -> None:
+    name = caches.plan().desired[0].key.name
+    caches.record_set(name, status=PROGRAMMED)
+    assert caches.plan().programmed
+    caches.record_set(name, OTHER_ADDRESS, PROGRAMMED)
+    assert not caches.plan().programmed
+    caches.record_set(name, status=PROGRAMMED, **DELETING)
+    assert not caches.plan().programmed
+
+
+def test_alternate_name_is_used_only_while_a_type_change_is_reverted(caches: Caches) -> None:
+    usual = caches.plan().desired[0].key
+    caches.record_set(usual.name, **DELETING)
+    assert caches.plan().desired[0].key == usual
+    caches.record_set("cname", CNAME)
+    assert caches.plan().desired[0].key != usual
+    caches.record_set(usual.name, {"name": "foreign"}, labels={})
+    assert reason(caches.plan()) is EndpointReason.RECORD_SET_NOT_OWNED
+
+
+@pytest.mark.parametrize(("zone", "record_set", "expected"), [({}, {}, 1), (DELETING, {}, 0), ({}, DELETING, 0)])
+def test_previous_zone_is_maintained_only_while_it_and_the_record_set_are_live(
+    caches: Caches, zone: dict[str, Any], record_set: dict[str, Any], expected: int
+) -> None:
+    caches.zone("zz-old", **zone)
+    caches.record_set(spec=IN_OLD_ZONE, **record_set)
+    assert len(previous_zones(caches.plan(), caches.inputs())) == expected
+
+
+@pytest.mark.parametrize(
+    ("zone", "record_set", "delayed"),
+    [({}, {}, True), (DELETING, {}, False), ({}, DELETING, False), ({}, {"finalizers": []}, False)],
+)
+def test_deletion_is_delayed_only_for_published_records_in_a_live_zone(
+    caches: Caches, zone: dict[str, Any], record_set: dict[str, Any], delayed: bool
+) -> None:
+    caches.zone(**zone)
+    caches.record_set(labels=owner_labels("gone"), spec={"name": "removed"}, **record_set)
+    assert bool(list(removed_hostnames(caches.inputs("gone")))) is delayed
+
+
+def test_orphans_exclude_desired_and_terminating_record_sets(caches: Caches) -> None:
+    caches.record_set("desired")
+    caches.record_set("orphan", {"name": "removed"})
+    caches.record_set("terminating", {"name": "removed-earlier"}, **DELETING)
+    assert [each.meta.name for each in find_orphans(caches.inputs(), {HOSTNAME: caches.plan()})] == ["orphan"]
+
+
+def test_record_set_in_a_terminating_zone_is_deleted_although_the_hostname_is_unresolved(caches: Caches) -> None:
+    caches.zone(**DELETING)
+    caches.record_set()
+    assert len(list(find_orphans(caches.inputs(), {HOSTNAME: caches.plan()}))) == 1
+
+
+@pytest.mark.parametrize(("rejection", "deleted"), [(EndpointReason.NOT_ALLOWED_BY_ZONE, False), (None, True)])
+def test_replaced_type_is_deleted_only_if_the_hostname_is_resolved(
+    caches: Caches, rejection: EndpointReason | None, deleted: bool
+) -> None:
+    caches.record_set("cname", CNAME)
+    plan = caches.plan().with_failure(rejection, "") if rejection else caches.plan()
+    assert bool(list(find_orphans(caches.inputs(), {HOSTNAME: plan}))) is deleted
+
+
+@pytest.mark.parametrize(
+    ("target", "standby", "expected"),
+    [("192.0.2.2", None, None), ("lb.example.net", None, EndpointReason.TARGET_CONFLICT), ("192.0.2.2", True, None)],
+)
+def test_only_dropped_active_targets_are_a_conflict(
+    caches: Caches, target: str, standby: bool | None, expected: EndpointReason | None
+) -> None:
+    caches.endpoint("two", target, {"standby": standby})
+    assert reason(report_unused_targets(caches.plan("two"), caches.inputs("two"))) is expected
+
+
+def test_status_of_a_failed_hostname_lists_what_is_still_published(caches: Caches) -> None:
+    caches.record_set("cname", CNAME)
+    plan = caches.plan()
+    moving = replace(plan, previous=plan.desired)
+
+    def summary(plan: HostnamePlan) -> tuple[list[str], str]:
+        (entry,) = report(caches, plan)["hostnames"]
+        return [each["type"] for each in entry["recordSets"]], entry["conditions"][0]["message"]
+
+    assert summary(plan) == (["A"], "")
+    assert summary(replace(plan, desired=())) == (["CNAME"], "")
+    assert "is moving to Zone" in summary(moving)[1]
+    rejected = moving.with_failure(EndpointReason.RECORD_SET_REJECTED, "No.")
+    assert summary(rejected) == (["CNAME"], f"No. {RECORDS_RETAINED_MESSAGE}")
+    assert summary(plan.with_failure(EndpointReason.TARGET_CONFLICT, "No."))[1] == "No."
+
+
+@pytest.mark.parametrize(("spec", "generation", "stalled"), [({}, 2, True), ({}, 1, False), (OTHER_ADDRESS, 2, False)])
+def test_endpoint_is_stalled_only_by_the_current_record_set(
+    caches: Caches, spec: dict[str, Any], generation: int, stalled: bool
+) -> None:
+    caches.record_set(spec=spec, status=status(STALLED, "True", "RecordSetConflict", generation))
+    conditions = report(caches, caches.plan())["conditions"]
+    assert any(each["reason"] == "RecordSetConflict" for each in conditions) is stalled
+
+
+def test_only_relevant_changes_requeue_an_endpoint(caches: Caches, controller: EndpointController) -> None:
+    def requeues(keys: Any, old: object, new: object, key: ObjectKey = ONE) -> bool:
+        return ONE in set(keys(Change(key, old, new)))
+
+    endpoint = caches.endpoint()
+    assert not requeues(controller._map_endpoint, endpoint, caches.endpoint())
+    assert requeues(controller._map_endpoint, endpoint, caches.endpoint(generation=3))
+    assert requeues(controller._map_provider, replace(endpoint, spec=None), endpoint)  # type: ignore[arg-type]
+    assert not requeues(controller._map_provider, endpoint, endpoint)
+    namespace, key = ObjectMeta(NAMESPACE), ObjectKey("", NAMESPACE)
+    assert not requeues(controller._map_namespace, namespace, namespace, key)
+    assert requeues(controller._map_namespace, namespace, replace(namespace, labels={"team": "a"}), key)
+
+
+def test_terminating_zone_requeues_endpoints_that_no_longer_list_its_hostnames(
+    caches: Caches, controller: EndpointController
+) -> None:
+    caches.record_set(labels=owner_labels("gone"))
+    zone = caches.zone()
+    assert ObjectKey(NAMESPACE, "gone") in set(controller._map_zone(Change(zone.key, zone, caches.zone(**DELETING))))
+
+
+async def test_go_finalizer_stays_while_record_sets_remain(caches: Caches, controller: EndpointController) -> None:
+    caches.endpoint(finalizers=[GO_ENDPOINT_FINALIZER], **DELETING)
+    caches.record_set(**DELETING)
+    await controller.reconcile(ONE)
+    caches.client.patch_merge.assert_not_called()
+
+
+@pytest.mark.parametrize(("existing", "writes"), [({}, 0), ({"spec": OTHER_ADDRESS}, 1), (DELETING, 0)])
+async def test_only_an_outdated_live_record_set_is_written(
+    caches: Caches, existing: dict[str, Any], writes: int
+) -> None:
+    caches.record_set(caches.plan().desired[0].key.name, **existing)
+    await writer.RecordSetWriter(caches.client, MagicMock())._apply_hostname(caches.plan())
+    assert caches.client.apply.call_count + caches.client.patch_merge.call_count == writes
+
+
+@pytest.mark.parametrize(("other_publisher", "retired"), [(False, ["192.0.2.1"]), (True, [])])
+def test_address_is_retired_unless_another_record_set_publishes_it(
+    caches: Caches, monkeypatch: pytest.MonkeyPatch, other_publisher: bool, retired: list[str]
+) -> None:
+    monkeypatch.setattr(writer.AddressRetirer, "_supports_withdrawal", lambda *_: True)
+    removed = caches.record_set()
+    if other_publisher:
+        caches.record_set("manual", status=status("Accepted", "False", "RecordSetConflict"), labels={})
+    found = writer.AddressRetirer(caches.context)._find_retired(caches.inputs(), [], [removed])
+    assert [each.address for each in found] == retired
+
+
+def test_deleted_namespace_is_assumed_to_have_had_a_grant_only_for_the_endpoint(caches: Caches) -> None:
+    retirer, zone = writer.AddressRetirer(caches.context), caches.zone()
+    assert retirer._is_granted(caches.record_set(labels={**owner_labels(), OWNER_NAMESPACE_LABEL: "deleted"}), zone)
+    assert not retirer._is_granted(caches.record_set(namespace="unknown"), zone)
+
+
+async def test_cached_conversion_expires(caches: Caches, monkeypatch: pytest.MonkeyPatch) -> None:
+    now, posts = [0.0], []
+
+    async def post(*arguments: object) -> tuple[()]:
+        posts.append(arguments)
+        return ()
+
+    conversions = EndpointConversionClient(caches.client, lambda: now[0])
+    monkeypatch.setattr(conversions, "_post", post)
+    request = build_request(HOSTNAME, caches.inputs())
+    assert isinstance(request, HostnameRequest)
+    assert request.input is not None
+    for now[0], expected in ((0, 1), (1, 1), (CACHE_TTL_S + 1, 2)):
+        await conversions.convert(request.api, request.input)
+        assert len(posts) == expected
+
+
+def test_requests_that_fail_together_count_as_one_outage(caches: Caches) -> None:
+    conversions = EndpointConversionClient(caches.client, lambda: 10.0)
+    failure = EndpointFailure(EndpointReason.CONVERSION_UNAVAILABLE, "")
+    for started_s, failures in ((9.0, 0), (9.5, 0), (10.0, 1)):
+        conversions._record_outage(HOSTED.resource, failure, started_s)
+        assert conversions._outages[HOSTED.resource].failures == failures
+
+
+@pytest.mark.parametrize(("ca_pem", "headers"), [(" ", '["X-Remote-User"]'), ("PEM", "[]")])
+def test_front_proxy_needs_a_ca_and_a_username_header(ca_pem: str, headers: str) -> None:
+    with pytest.raises(ValueError, match="no request-header CA or no username headers"):
+        parse_front_proxy({"data": {"requestheader-client-ca-file": ca_pem, "requestheader-username-headers": headers}})
+
+
+def test_grant_is_checked_before_record_data_is_parsed(caches: Caches) -> None:
+    caches.zone(**DELETING)
+    caches.zone("foreign", namespace="platform")
+    caches.endpoint(override={"records": [{"type": "HIP", "rdata": ["not a record"]}]})
+    assert reason(caches.plan()) is EndpointReason.NOT_ALLOWED_BY_ZONE
+
+
+def test_stored_endpoint_with_expensive_records_is_rejected(caches: Caches) -> None:
+    caches.endpoint(override=EXPENSIVE_RECORDS)
+    assert reason(caches.plan()) is EndpointReason.RECORD_SET_REJECTED
+
+
+def test_record_limit_covers_all_hostnames_of_an_endpoint_and_all_endpoints_of_a_hostname(caches: Caches) -> None:
+    def records(kind: str) -> list[dict[str, Any]]:
+        return [{"type": kind, "rdata": ['"" ' * 6000]}]
+
+    overrides = [{"hostname": name, "records": records("TXT")} for name in (HOSTNAME, "other.example.test")]
+    spec = {"hostnames": [each["hostname"] for each in overrides], "overrides": overrides}
+    store(caches.informers.endpoints, "one", {"spec": spec})
+    assert reason(caches.plan()) is EndpointReason.RECORD_SET_REJECTED
+    caches.endpoint("one", override={"records": records("TXT")})
+    caches.endpoint("two", override={"records": records("SPF")})
+    assert reason(caches.plan()) is EndpointReason.RECORD_SET_REJECTED
+
+
+@pytest.mark.parametrize(
+    "override",
+    [EXPENSIVE_RECORDS, {"targets": [{"type": "IPAddress", "value": "192.0.2.1"}] * (MAX_OVERRIDE_TARGETS + 1)}],
+    ids=["records", "targets"],
+)
+def test_admission_rejects_expensive_overrides(override: dict[str, Any]) -> None:
+    spec = {"hostnames": [HOSTNAME], "overrides": [{"hostname": HOSTNAME, **override}]}
+    assert [error.field for error in validate_endpoint({"spec": spec}, None)] == ["spec.overrides"]
+
+
+def test_endpoint_with_records_needs_no_targets_field(caches: Caches) -> None:
+    spec = {
+        "hostnames": [HOSTNAME],
+        "overrides": [{"hostname": HOSTNAME, "records": [{"type": "TXT", "rdata": ["a"]}]}],
+    }
+    assert validate_endpoint({"spec": spec}, None) == []
+    store(caches.informers.endpoints, "one", {"spec": spec})
+    assert [each.spec.type for each in caches.plan().desired] == ["TXT"]

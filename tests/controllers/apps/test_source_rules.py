@@ -1,0 +1,175 @@
+"""Tests for the individual rules and size limits of the endpoint sources."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.endpoint import HostnameSpec
+from controllers.api.group import SERVICES
+from controllers.apps.shared.context import SourceContext
+from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, MAX_LIST_ITEMS, PREFIXES, parse_annotations
+from controllers.apps.source.controller import SourceController
+from controllers.apps.source.dns_endpoint import parse_dns_endpoint, plan_dns_endpoint
+from controllers.apps.source.gateway import GatewayPlanner
+from controllers.apps.source.gateway_plan import is_route_allowed, parse_gateway, parse_route
+from controllers.apps.source.ingress import parse_ingress, plan_ingress
+from controllers.apps.source.plan import KEEP
+from controllers.apps.source.service import ServicePlanner, parse_service
+from controllers.apps.source.writer import EndpointWriter, _owner_labels, endpoint_key
+from kube.informer import Change
+from kube.objects import ObjectKey, ObjectMeta
+from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, store
+from tests.controllers.apps.test_sources import BALANCED, annotated, manifest, targets
+
+PUBLISHED = {HOSTNAME: HostnameSpec(hostname=HOSTNAME)}
+TOO_MANY_NAMES = [f"h{number}.example.test" for number in range(MAX_LIST_ITEMS + 1)]
+LISTENER = {"name": "http", "port": 80, "protocol": "HTTP"}
+SERVICE = ObjectKey(NAMESPACE, "web")
+
+
+def source_context(caches: Caches, *enabled: str) -> SourceContext:
+    return SourceContext(
+        caches.context, caches.informers.endpoints, 300, 300, frozenset(enabled), frozenset(), DeletionDelay(0)
+    )
+
+
+@pytest.mark.parametrize("annotation", [HOSTNAMES_ANNOTATION, f"{PREFIXES[0]}hostname", f"{PREFIXES[0]}target"])
+def test_oversized_annotation_freezes_the_records(annotation: str) -> None:
+    obj = manifest({}, BALANCED)
+    obj["metadata"]["annotations"] = {annotation: ",".join(TOO_MANY_NAMES)}
+    desired = plan_ingress((), parse_ingress(obj), PUBLISHED)
+    assert desired.hostnames == {HOSTNAME: KEEP}
+    assert f"at most {MAX_LIST_ITEMS} items" in desired.warnings[0].message
+
+
+def test_oversized_ingress_freezes_the_records() -> None:
+    ingress = parse_ingress(manifest({"tls": [{"hosts": TOO_MANY_NAMES * 2}]}, BALANCED))
+    assert plan_ingress((), ingress, PUBLISHED).hostnames == {HOSTNAME: KEEP}
+
+
+@pytest.mark.parametrize(
+    "entries",
+    [
+        [{"dnsName": name, "recordType": "A", "targets": ["192.0.2.1"]} for name in TOO_MANY_NAMES],
+        [{"dnsName": "a.example.test", "recordType": "A", "targets": ["192.0.2.1"] * 20_000}],
+        [{"dnsName": "a.example.test", "recordType": "HIP", "targets": ["2 00 AA== " + ". " * 3000]}] * 2,
+        [{"dnsName": "a.example.test", "recordType": "TXT", "targets": ['"" ' * 20_000]}],
+    ],
+    ids=["entries", "targets", "records", "quoted strings"],
+)
+def test_oversized_dns_endpoint_freezes_the_records(entries: list[dict[str, Any]]) -> None:
+    desired = plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": entries})), PUBLISHED)
+    assert desired.hostnames == {HOSTNAME: KEEP}
+    assert "spec.endpoints must have at most" in desired.warnings[0].message
+
+
+@pytest.mark.parametrize("entry", [{"recordType": "TXT", "targets": ["a " * 20_000]}, {"targets": ["1.1.1.1"] * 4000}])
+def test_words_in_plain_text_and_address_octets_are_not_counted_as_fields(entry: dict[str, Any]) -> None:
+    assert not parse_dns_endpoint(manifest({"endpoints": [{"recordType": "A", **entry}]})).too_large
+
+
+def test_oversized_service_is_not_decoded() -> None:
+    with pytest.raises(ValueError, match="externalIPs"):
+        parse_service(manifest({"externalIPs": ["192.0.2.1"] * (MAX_LIST_ITEMS + 1)}))
+
+
+def test_own_hostnames_annotation_has_no_effect_on_a_kind_without_hostnames() -> None:
+    assert parse_annotations({HOSTNAMES_ANNOTATION: HOSTNAME}, {"target"}).hostnames == ()
+
+
+@pytest.mark.parametrize(("alias", "expected"), [("true", "lb.example.net"), ("false", "")])
+def test_address_entry_can_have_a_hostname_target_only_as_an_alias(alias: str, expected: str) -> None:
+    entry: dict[str, Any] = {"dnsName": HOSTNAME, "recordType": "A", "targets": ["lb.example.net"]}
+    entry["providerSpecific"] = [{"name": "alias", "value": alias}]
+    assert targets(plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": [entry]})), {})) == {HOSTNAME: expected}
+
+
+@pytest.mark.parametrize(
+    ("parent", "listener", "allowed"),
+    [
+        ({}, {}, True),
+        ({"sectionName": "http", "port": 80}, {"allowedRoutes": {"kinds": [{"kind": "HTTPRoute"}]}}, True),
+        ({"sectionName": "https"}, {}, False),
+        ({"port": 443}, {}, False),
+        ({"name": "other"}, {}, False),
+        ({"kind": "Service"}, {}, False),
+        ({}, {"protocol": "TCP"}, False),
+        ({}, {"allowedRoutes": {"kinds": [{"kind": "GRPCRoute"}]}}, False),
+    ],
+)
+def test_route_attaches_only_to_listeners_that_it_references_and_that_allow_it(
+    parent: dict[str, Any], listener: dict[str, Any], allowed: bool
+) -> None:
+    gateway = parse_gateway(manifest({"listeners": [{**LISTENER, **listener}]}))
+    route = parse_route(manifest({"parentRefs": [{"name": "x", **parent}]}))
+    assert is_route_allowed(gateway, route, {}) is allowed
+
+
+@pytest.mark.parametrize(("route", "kept"), [({}, True), (DELETING, False), ({"namespace": "intruder"}, False)])
+def test_moving_hostname_is_kept_only_for_a_live_route_that_the_gateway_would_allow(
+    route: dict[str, Any], kept: bool
+) -> None:
+    planner = GatewayPlanner(source_context(Caches(), "gateway"))
+    planner._routes[0].synced.set()
+    store(planner._routes[0], "route", {"spec": {"hostnames": [HOSTNAME], "parentRefs": [{"name": "next"}]}}, **route)
+    gateway = parse_gateway(manifest({"listeners": [LISTENER]}))
+    assert (HOSTNAME in planner.plan(gateway, PUBLISHED).hostnames) is kept
+
+
+@pytest.mark.parametrize(("namespace", "kept"), [(NAMESPACE, True), ("intruder", False)])
+def test_unreadable_route_freezes_only_gateways_that_allow_its_namespace(namespace: str, kept: bool) -> None:
+    planner = GatewayPlanner(source_context(Caches(), "gateway"))
+    planner._routes[0].synced.set()
+    planner._routes[0]._undecodable[ObjectKey(namespace, "route")] = "too deep"
+    gateway = parse_gateway(manifest({"listeners": [LISTENER]}))
+    assert (HOSTNAME in planner.plan(gateway, PUBLISHED).hostnames) is kept
+
+
+def test_gateway_is_requeued_only_when_the_labels_of_a_route_namespace_change() -> None:
+    planner = GatewayPlanner(source_context(Caches(), "gateway"))
+    store(planner._routes[0], "route", {"spec": {"parentRefs": [{"name": "edge"}]}})
+    old, key = ObjectMeta(NAMESPACE), ObjectKey("", NAMESPACE)
+    assert list(planner._map_namespace(Change(key, old, old))) == []
+    assert len(list(planner._map_namespace(Change(key, old, replace(old, labels={"a": "b"}))))) == 1
+
+
+def test_pod_requeues_only_the_services_that_select_it_and_publish_pods() -> None:
+    planner = ServicePlanner(source_context(Caches(), "service", "headless"))
+    for name, spec in {
+        "selecting": {"clusterIP": "None", "selector": {"app": "web"}},
+        "other-app": {"clusterIP": "None", "selector": {"app": "db"}},
+        "balanced": {"type": "LoadBalancer", "selector": {"app": "web"}},
+    }.items():
+        store(planner._services, name, {"spec": spec}, annotations=annotated(hostname=HOSTNAME))
+    pod = store(planner._pods, "pod", {}, labels={"app": "web"})
+    assert [key.name for key in planner._map_pod(Change(ObjectKey(NAMESPACE, "pod"), None, pod))] == ["selecting"]
+
+
+def test_internal_hostname_of_an_external_name_service_points_to_that_name() -> None:
+    planner = ServicePlanner(source_context(Caches(), "externalname"))
+    spec = {"type": "ExternalName", "externalName": "lb.example.net"}
+    service = parse_service(manifest(spec, internal_hostname=HOSTNAME))
+    assert targets(planner.plan(service, {})) == {HOSTNAME: "lb.example.net"}
+
+
+async def test_terminating_source_object_loses_its_endpoint() -> None:
+    caches = Caches()
+    context = source_context(caches, "service")
+    source = ServicePlanner(context).source
+    source.objects.synced.set()
+    body = {"spec": {"type": "LoadBalancer"}, "status": BALANCED}
+    store(source.objects, SERVICE.name, body, annotations=annotated(hostname=HOSTNAME), **DELETING)
+    caches.endpoint(endpoint_key(SERVICES, SERVICE).name, labels=_owner_labels(SERVICES, SERVICE))
+    await SourceController(source, context).reconcile(SERVICE)
+    caches.client.delete.assert_called_once()
+
+
+@pytest.mark.parametrize("metadata", [{"labels": {}}, {"labels": _owner_labels(SERVICES, SERVICE), **DELETING}])
+async def test_foreign_or_terminating_endpoint_is_not_deleted(metadata: dict[str, Any]) -> None:
+    caches = Caches()
+    await EndpointWriter(source_context(caches), SERVICES).delete(SERVICE, caches.endpoint(**metadata))
+    caches.client.delete.assert_not_called()
