@@ -133,5 +133,5 @@ def test_unmanaged_records_cannot_change(text: str) -> None:
 )
 def test_only_challenges_expire(text: str, lifetime_s: int, expires_at: int) -> None:
     key = replace(KEY, spec=KEY.spec.model_copy(update={"challenge_lifetime_seconds": lifetime_s}))
-    (changed,) = plan_updates([record(text)], read, key, 1000, [].append).values()
+    (changed,) = plan_updates([record(text)], read, key, 1000, lambda _: None).values()
     assert [each.expires_at for each in changed.values.values()] == [expires_at]
