@@ -11,7 +11,6 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing, closing
 from typing import Final
 
-import dns.opcode
 import structlog
 from dns.rcode import Rcode
 
@@ -43,7 +42,9 @@ _ALGORITHMS: Final = {each.wire: each for each in TsigAlgorithm}
 _PROCESSED: Final = frozenset({Rcode.NOERROR, Rcode.NXDOMAIN, Rcode.YXDOMAIN, Rcode.YXRRSET, Rcode.NXRRSET})
 _CLIENT_BUCKETS: Final = 1024
 RESTART_WAIT_S: Final = 30.0
-"""How long an update waits for an unreachable gateway. There is only one, so every rollout leaves a gap."""
+"""How long a signed request waits for an unreachable gateway. There is only one, so every rollout leaves a gap."""
+_TSIG_FIELDS: Final = bytes.fromhex("00fa 00ff 00000000")
+"""The type, class and TTL of a TSIG record (RFC 8945 section 4.2)."""
 _RECONNECT_DELAY_S: Final = 0.5
 _CONNECT_TIMEOUT_S: Final = 2.0
 _RESPONSE_TIMEOUT_S: Final = 120.0
@@ -53,8 +54,9 @@ log = structlog.get_logger(__name__)
 
 async def exchange(address: Address, packet: bytes, client: str) -> AsyncGenerator[bytes]:
     """Send a request to a remote gateway over TCP, and yield responses until it closes the connection."""
-    is_update = dns.opcode.is_update(int.from_bytes(packet[2:4], "big"))
-    reader, writer = await _connect(address, RESTART_WAIT_S if is_update else 0)
+    # Signed queries wait too, because nsupdate finds the zone with one. A false match only delays an error.
+    is_signed = _TSIG_FIELDS in packet
+    reader, writer = await _connect(address, RESTART_WAIT_S if is_signed else 0)
     with closing(writer):
         writer.write(len(packet).to_bytes(2, "big") + packet)
         writer.write_eof()

@@ -62,7 +62,8 @@ def test_no_query_and_no_write_fails(cluster: Cluster, site: Site, domain: Hoste
 
     print(f"{len(queries)} queries, {len(writes)} writes, {len(updates)} updates")
     assert old_pods.isdisjoint(pod["metadata"]["uid"] for pod in cluster.pods())
-    assert [error for error in (*queries, *writes, *updates) if error] == []
+    errors = [error for error in (*queries, *writes, *updates) if error]
+    assert not errors, "\n".join(errors)
     for number in range(len(writes)):
         site.wait_for_answer(f"written-{number}.{domain.name}", ["192.0.2.2"])
     for number in range(len(updates)):

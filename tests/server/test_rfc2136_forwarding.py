@@ -49,12 +49,15 @@ async def test_unreachable_gateway_fails_only_updates(monkeypatch: pytest.Monkey
     async with run_server(ServerConfig((ANY_PORT,), update_gateway=gateway)) as server:
         updater = Updater(server.ports[0], "example.test", KEY)
         monkeypatch.setattr("server.answer.forward.RESTART_WAIT_S", 600)
-        assert await query_rdata(server, "example.test", "SOA") == "REFUSED", "a query must not wait"
+        assert await query_rdata(server, "example.test", "SOA") == "REFUSED", "an unsigned query must not wait"
         monkeypatch.setattr("server.answer.forward.RESTART_WAIT_S", 0.01)
         assert await updater.send_wire(updater.build().to_wire()) == "SERVFAIL"
 
 
-async def test_update_waits_for_a_gateway_that_restarts(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("is_update", [True, False])
+async def test_signed_request_waits_for_a_gateway_that_restarts(
+    monkeypatch: pytest.MonkeyPatch, is_update: bool
+) -> None:
     port, refused, connect = free_port(), asyncio.Event(), asyncio.open_connection
 
     async def observe_refusal(host: str, target: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -69,7 +72,9 @@ async def test_update_waits_for_a_gateway_that_restarts(monkeypatch: pytest.Monk
         writer.close()
 
     monkeypatch.setattr(asyncio, "open_connection", observe_refusal)
-    wire = Updater(port, "example.test", KEY).build().to_wire()
+    query = dns.message.make_query("example.test", "SOA")
+    query.use_tsig(KEY)
+    wire = (Updater(port, "example.test", KEY).build() if is_update else query).to_wire()
     async with aclosing(exchange(Address("127.0.0.1", port), wire, "192.0.2.1")) as replies:
         reply = asyncio.ensure_future(anext(replies))
         await refused.wait()
