@@ -1,0 +1,22 @@
+"""Faults that the model has found and that are not fixed yet.
+
+Generated steps tolerate them, and test_model.py reproduces each one as a strict expected failure. After you fix one,
+delete its member here and follow the errors. Set DNS_API_MODEL_EXPOSE=NAME,... to let generated steps find some again.
+"""
+
+from __future__ import annotations
+
+import os
+from enum import Enum
+
+
+class Fault(Enum):
+    KEY_LOCKED_OUT = "an update key cannot change existing records, and `key create` does not say so"
+    UPDATE_LOWERCASED = "the targets in a dynamic update are served in lowercase"
+    CNAME_AT_NAME_SERVER = "`plan` accepts a CNAME at a name that has a name server's address from the ZoneClass"
+    ROLLBACK_TO_TAKEN_HOSTNAME = "a rollback fails instead of skipping a hostname that another namespace has taken"
+
+
+def tolerated_faults() -> frozenset[Fault]:
+    exposed = {Fault[name] for name in os.environ.get("DNS_API_MODEL_EXPOSE", "").split(",") if name}
+    return frozenset(Fault) - exposed
