@@ -5,8 +5,9 @@ from __future__ import annotations
 import shutil
 import socket
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from kube.config import connect
@@ -47,6 +48,10 @@ def unbound(folder: Path, server: DnsClient, ds: str) -> Iterator[DnsClient]:
             process.kill()
 
 
+def reports_clock(status: Mapping[str, object], *, is_wrong: bool) -> bool:
+    return ("clockWarning" in status) == is_wrong
+
+
 async def test_zone_validates_during_and_after_clock_errors(tmp_path: Path) -> None:
     def set_clock(offset: str) -> None:
         (new := tmp_path / "next").write_text(offset)
@@ -71,10 +76,7 @@ async def test_zone_validates_during_and_after_clock_errors(tmp_path: Path) -> N
             with unbound(tmp_path, product.dns, ds) as resolver:
                 for number, offset in enumerate(("+20d", "+0", "-45d", "+0")):
                     set_clock(offset)
-                    is_wrong = offset != "+0"
-                    await until_status(
-                        harness, lambda status, is_wrong=is_wrong: ("clockWarning" in status) == is_wrong
-                    )  # type: ignore[misc]
+                    await until_status(harness, partial(reports_clock, is_wrong=offset != "+0"))
                     await harness.publish(claim(f"host{number}", "A", "192.0.2.1"))
                     for name in ("host0", f"host{number}", "missing"):
                         assert resolve(resolver, f"{name}.{DOMAIN}", "A") == "secure", offset
