@@ -139,7 +139,7 @@ class ZoneUnitReconciler:
         assert main is not None, "an active ZoneUnit must have part 0"
         try:
             return await self._sync(view, main, decision)
-        except Exception:
+        except Exception:  # Signatures must be renewed whatever failed.
             # The error may persist. For example, etcd's size limit is reported as an internal server error.
             await self._renew_signatures(key)
             raise
