@@ -15,6 +15,8 @@ from controllers.api.condition import find_condition
 from controllers.api.crd import custom_resource_definitions
 from controllers.api.group import (
     CORE_FINALIZER,
+    CRDS,
+    MOVE_TO,
     NAMESPACES,
     PROVIDERS,
     RECORD_SETS,
@@ -28,7 +30,13 @@ from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
-from controllers.core.zoneunit.controller import CONFLICT_RETRY_S, PROVISIONAL_STATUS_DELAY_S, CoreReconciler
+from controllers.core.zoneunit.controller import (
+    CONFLICT_RETRY_S,
+    PROVISIONAL_STATUS_DELAY_S,
+    REJECTED_RETRY_S,
+    REPLACEMENT_POLL_S,
+    CoreReconciler,
+)
 from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.providers.hosted.contract import provider_manifest
@@ -41,7 +49,7 @@ from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
 from kube.timestamp import utc_now
 from kube.transport import ClientConfig
-from tests.controllers.core.build import PROVIDER, condition
+from tests.controllers.core.build import PROVIDER, condition, deleting
 from tests.standalone.insecure import InsecureApiServer
 
 ZONE, CLAIM = ObjectKey("default", "zone"), ObjectKey("default", "www")
@@ -503,6 +511,70 @@ async def test_change_to_any_dependency_enqueues_the_zone(harness: Harness) -> N
         )
         await harness.until_seen(ref, key, changed["metadata"]["resourceVersion"])
         assert ZONE in await harness.drain_queue(), ref.kind
+
+
+async def test_zone_that_was_never_decoded_is_not_treated_as_deleted(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await create_text_zone(harness, 1)
+    await harness.client.delete(RECORD_SETS, **CLAIM._asdict())
+    refs = (ZONES, RECORD_SETS, ZONE_UNITS)
+    before = [(await harness.client.list(ref)).items for ref in refs]
+    assert all(before)
+
+    def reject(_: object) -> None:
+        raise ValueError("written by a newer version")
+
+    monkeypatch.setattr(f"{__name__}.parse_zone", reject)
+    restarted = Harness(harness.client)
+    async with asyncio.TaskGroup() as tasks:
+        await restarted.start_informers(tasks)
+        restarted.stop_informers()
+    assert ZONE in restarted.core.zones.undecodable
+
+    delays_s = [await restarted.reconcile_at(after_s) for after_s in (0, PROVISIONAL_STATUS_DELAY_S)]
+
+    assert [(await harness.client.list(ref)).items for ref in refs] == before
+    assert restarted.recorder.reported == []
+    assert delays_s == [REJECTED_RETRY_S] * 2
+
+
+async def test_deletion_that_waits_for_a_replacement_zone_is_polled(harness: Harness) -> None:
+    await create_text_zone(harness, 0)
+    await _patch_status(
+        harness, ZONE_UNITS, ZONE, {"zone": {"conditions": [condition("Programmed", "True", "Programmed")]}}
+    )
+    await harness.client.patch_merge(ZONES, {"metadata": {"annotations": {MOVE_TO: "default/new"}}}, **ZONE._asdict())
+    await settle(harness)
+    assert await harness.reconcile_at(50) is None
+
+    await harness.client.delete(ZONES, **ZONE._asdict())
+    await harness.client.delete(RECORD_SETS, **CLAIM._asdict())
+
+    assert not (await settle(harness))[CLAIM.name].get("deletionRequested")
+    assert await harness.reconcile_at(100) == REPLACEMENT_POLL_S
+
+
+async def test_terminating_crd_blocks_a_protected_deletion_and_is_polled(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await create_text_zone(harness, 0)
+    key = ObjectKey("default", "class")
+    await harness.client.patch_merge(ZONE_CLASSES, {"spec": {"deletionProtection": True}}, **key._asdict())
+    accepted = condition("Accepted", "True", "Accepted", generation=2)
+    await _patch_status(harness, ZONE_CLASSES, key, {"conditions": [accepted]})
+    protected = await harness.client.get(ZONE_CLASSES, **key._asdict())
+    await harness.until_seen(ZONE_CLASSES, key, protected["metadata"]["resourceVersion"])
+    read = harness.client.get
+
+    async def with_terminating_crd(ref: ResourceRef, **where: Any) -> dict[str, Any]:
+        return {"metadata": deleting(name=where["name"])} if ref is CRDS else await read(ref, **where)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(harness.client, "get", with_terminating_crd)
+        await harness.client.delete(RECORD_SETS, **CLAIM._asdict())
+        assert not (await settle(harness))[CLAIM.name].get("deletionRequested")
+        assert await harness.reconcile_at(100) == REPLACEMENT_POLL_S
 
 
 async def until(predicate: Callable[[], bool]) -> None:

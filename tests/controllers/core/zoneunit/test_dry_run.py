@@ -383,3 +383,12 @@ def test_change_that_is_already_blocked_is_shown_only_for_a_selected_zone() -> N
     added = world(blocked, record_set("new", "new"), zone_units=stored, **guarded)
     assert only(make_plan(here, added)).guard_result is None
     assert only(make_plan(here, added, named_zones=[ZONE])).guard_result is not None
+
+
+def test_guard_result_is_reported_when_the_change_causes_it() -> None:
+    guarded = [zone_class(changeGuard={"minRecords": 0})]
+    before = reconciled(record_set("www"), zone_classes=guarded)
+    after = world(record_set("www", metadata=deleting()), zone_units=before.zone_units.values(), zone_classes=guarded)
+    found = only(make_plan(before, after))
+    assert found.guard_result is not None
+    assert found.confirmation

@@ -15,6 +15,7 @@ from controllers.core.declaration.owner import find_hidden
 from controllers.core.zoneunit.cache import CompositionCache
 from controllers.core.zoneunit.compose import compose, with_pending_claims
 from kube.objects import ObjectKey
+from tests.controllers.core import build
 from tests.controllers.core.build import NOW, TYPES, inputs, meta, record_set, zone
 from tests.controllers.core.declaration.test_pair_rule import BODIES
 from tests.effort import effort
@@ -104,3 +105,19 @@ def test_record_set_that_changes_during_a_reconcile_stays_pending() -> None:
     cache.observe(claim.key, edited := record_set("www", ttl=5))
     cache.mark_if_converged(claim, parts[0].record_sets[0])
     assert with_pending_claims(inputs(), cache).record_sets == (edited,)
+
+
+def test_stale_copy_of_a_converged_item_is_removed_from_its_old_part() -> None:
+    cache, claim = CompositionCache(), record_set("www", metadata={"finalizers": [CORE_FINALIZER]})
+    (main,) = build.units(compose(inputs(claim)))
+    copies = [main, build.unit(main.spec.model_copy(update={"part": 1}))]
+    cache.observe(claim.key, claim)
+    first = compose(with_pending_claims(inputs(units=copies), cache), cache)
+    cache.mark_if_converged(claim, first.current.items[claim.key])
+
+    # The write that removes the copy has failed, so the next reconcile sees the same parts.
+    narrowed = with_pending_claims(inputs(units=copies), cache)
+    assert narrowed.record_sets == ()
+    parts = compose(narrowed, cache).parts
+    assert parts is not None
+    assert {part: len(spec.record_sets) for part, spec in parts.items()} == {0: 0, 1: 1}

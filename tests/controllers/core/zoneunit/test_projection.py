@@ -350,3 +350,19 @@ def test_zone_keeps_its_name_servers_while_the_result_is_stale() -> None:
         "Reconciling",
         "Waiting for the provider.",
     )
+
+
+@pytest.mark.parametrize(
+    ("reported", "expected"),
+    [
+        (condition("Accepted", "True", "Accepted"), (TRUE, "Accepted", "A warning.")),
+        (condition("Accepted", "False", "DeniedByPolicy", "No."), (FALSE, "DeniedByPolicy", "No.")),
+    ],
+)
+def test_warning_does_not_hide_why_the_provider_rejects_a_record_set(
+    reported: dict[str, Any], expected: tuple[ConditionStatus, str, str]
+) -> None:
+    claim = record_set("www")
+    item = build_item(claim)
+    status = project(claim, replace(ACCEPTED, message="A warning."), item, result(item, reported))
+    assert condition_of(status, "Accepted") == expected

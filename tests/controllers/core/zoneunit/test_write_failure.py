@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
+
+import pytest
 
 from controllers.api.condition import ConditionStatus, Reason
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from controllers.core.zoneunit.compose import compose
-from controllers.core.zoneunit.write_failure import WriteFailure, apply_write_failures, errors_by_claim, fallback_specs
+from controllers.core.zoneunit.write_failure import (
+    WriteFailure,
+    apply_finalizer_failures,
+    apply_write_failures,
+    errors_by_claim,
+    fallback_specs,
+)
 from kube.errors import Invalid, StatusCause, TooLarge
 from tests.controllers.core.build import deleting, inputs, provider, record_set, units
 
@@ -135,3 +144,14 @@ def test_rejected_replacement_reports_the_error_and_the_replaced_record_set_name
     failed = apply_write_failures(composed, {0: WriteFailure(0, Invalid("no"), stored.spec)})
     assert failed.record_results[new.key].reason is Reason.RECONCILE_ERROR
     assert "team/new blocks" in failed.record_results[old.key].message
+
+
+@pytest.mark.parametrize("part", [0, 1])
+def test_finalizer_failure_leaves_only_part_0_empty(part: int) -> None:
+    claim = record_set("www")
+    composed = compose(inputs(claim))
+    assert composed.parts is not None
+    desired = {part: composed.parts[0].model_copy(update={"part": part})}
+    parts = apply_finalizer_failures(replace(composed, parts=desired), {claim.key: "no"}).parts
+    assert parts is not None
+    assert {number: each.record_sets for number, each in parts.items()} == ({} if part else {0: ()})

@@ -9,9 +9,10 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import ConditionStatus, Reason
-from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST, RECORD_SETS
+from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER, RECONCILE_REQUEST, RECORD_SETS, WRITE_IN_PROGRESS
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
@@ -33,6 +34,7 @@ class Recorder(Client):
         self.requested: list[str] = []
         self.failure: Exception | None = None
         self.created: list[Mapping[str, Any]] = []
+        self.patches: list[Sequence[Mapping[str, Any]]] = []
 
     async def patch_merge(
         self,
@@ -65,6 +67,7 @@ class Recorder(Client):
         subresource: str | None = None,
     ) -> dict[str, Any]:
         self.requested.append(f"change {name}")
+        self.patches.append(ops)
         return {}
 
     async def create(
@@ -286,3 +289,24 @@ async def test_status_rejection_with_causes_is_raised_without_another_request(mo
     monkeypatch.setattr(client, "list", None)
     with pytest.raises(Invalid):
         await ZoneUnitWriter(client, Expectations()).write_status(RECORD_SETS, claim.meta, claim.status)
+
+
+@pytest.mark.parametrize(("second", "is_marked"), [("edited", True), ("unchanged", False), ("revoked", False)])
+async def test_write_is_marked_only_if_a_dynamic_update_changes_several_parts(second: str, is_marked: bool) -> None:
+    claims = [record_set(name, name, metadata={"labels": {DYNAMIC_LABEL: "true"}}) for name in ("a", "b")]
+    (whole,) = units(compose(inputs(*claims)))
+
+    def split(*items: UnitRecordSet) -> dict[int, ZoneUnitSpec]:
+        return {
+            part: whole.spec.model_copy(update={"part": part, "record_sets": (item,)})
+            for part, item in enumerate(items)
+        }
+
+    stored = [unit(spec, metadata={"finalizers": [CORE_FINALIZER]}) for spec in split(*whole.spec.record_sets).values()]
+    updates: dict[str, dict[str, Any]] = {"edited": {"ttl": 5}, "unchanged": {}, "revoked": {"allowed": False}}
+    a, b = whole.spec.record_sets
+    desired = split(a.model_copy(update=updates["edited"]), b.model_copy(update=updates[second]))
+    client, given = Recorder(), inputs(*claims, units=stored)
+    await ZoneUnitWriter(client, Expectations()).write_zone_units(given, replace(compose(given), parts=desired))
+    assert "change example" in client.requested
+    assert any(WRITE_IN_PROGRESS in str(operations) for operations in client.patches) is is_marked
