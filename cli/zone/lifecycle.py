@@ -122,14 +122,20 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
 
 
 def _build(
-    request: ZoneRequest, key: ObjectKey, provider: ProviderRef, parameters: Manifest | None = None
+    request: ZoneRequest, key: ObjectKey, provider: ProviderRef, new_class_parameters: Manifest | None = None
 ) -> list[Manifest]:
-    """Return a Zone that uses the class `key`. With `parameters`, that class is built too."""
+    """Return a Zone that uses the class `key`.
+
+    If `new_class_parameters` is None, the class already exists. Otherwise, a new ZoneClass with these parameters
+    precedes the Zone in the result.
+    """
     ref = NamespacedRef(name=key.name, namespace=None if key.namespace == request.namespace else key.namespace)
-    target = ImportTarget(request.zone_name, request.namespace, ref, provider, with_class=parameters is not None)
-    if parameters is not None and request.dnssec:
+    creates_class = new_class_parameters is not None
+    target = ImportTarget(request.zone_name, request.namespace, ref, provider, with_class=creates_class)
+    parameters = new_class_parameters or {}
+    if creates_class and request.dnssec:
         parameters = parameters | {"dnssec": parameters.get("dnssec", {}) | {"enabled": True}}
-    return list(build_zone_manifests(request.domain, Apex(None, parameters or {}), target))
+    return list(build_zone_manifests(request.domain, Apex(None, parameters), target))
 
 
 def _build_with_unreadable_class(request: ZoneRequest) -> list[Manifest]:
@@ -250,6 +256,10 @@ def _parse_name_server(text: str, domain: str) -> Manifest:
 async def _default_name_servers(client: Client, domain: str, classes: Sequence[ZoneClass]) -> list[Manifest]:
     """Return default name servers: those of a parent or forward zone, or else the address of `dns-api up`."""
     address, is_reverse = await find_up_address(client), domain.endswith(REVERSE_SUFFIXES)
+    # The usual default is ns1.<domain> at the address of `dns-api up`. Another zone's name servers are used instead if:
+    # - this is a reverse zone, which is no place for host names;
+    # - there is no such address, as in a cluster; or
+    # - the other zone is a parent, whose name servers can serve this zone too.
     for each in sorted(classes, key=lambda each: each.meta.creation_timestamp):
         other = each.meta.annotations.get(DEDICATED_ANNOTATION)
         if other and (is_reverse or not address or is_at_or_below(domain, other)):

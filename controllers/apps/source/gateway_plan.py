@@ -43,6 +43,7 @@ HTTP_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "httproutes", "HTTPRou
 GRPC_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "grpcroutes", "GRPCRoute")
 TLS_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tlsroutes", "TLSRoute")
 ROUTE_SOURCES: Final = {HTTP_ROUTES: "gateway", GRPC_ROUTES: "grpcroute", TLS_ROUTES: "tlsroute"}
+"""The name of the source that reads each kind of route."""
 PROTOCOLS: Final = {HTTP_ROUTES: ("HTTP", "HTTPS"), GRPC_ROUTES: ("HTTP", "HTTPS"), TLS_ROUTES: ("TLS",)}
 
 
@@ -304,11 +305,17 @@ def plan_endpoint(
         requests.add_route(route, evaluation, labels.get(route.meta.namespace))
     hostnames = requests.build_hostnames()
     desired = DesiredEndpoint(hostnames, requests.select_skipped(hostnames), warnings, min(delays_s, default=None))
+    # The Gateway's own annotations override its routes. If they exclude it, nothing is published. If one is invalid, the
+    # published hostnames stay as they are.
     return gateway.annotations.apply(desired, published)
 
 
 class _HostnameRequests:
-    """The hostnames that the routes of one Gateway request."""
+    """The hostnames that the routes of one Gateway request.
+
+    A route is *blocked* if its annotations have `blockers`, such as an invalid value. Its options are then unknown, so
+    it adds no hostnames, and those that are already published are *frozen*: they keep their published state.
+    """
 
     def __init__(self, gateway: Gateway, published: Published) -> None:
         self._gateway = gateway
@@ -322,6 +329,7 @@ class _HostnameRequests:
     def keep_unread(self, unread_sources: Container[str]) -> None:
         """Request the published hostnames that came from a source whose routes are unknown."""
         for name, spec in self._published.items():
+            # A hostname without `sources` comes only from HTTPRoutes, whose source is named "gateway".
             if unread := {each for each in spec.sources or ["gateway"] if each in unread_sources}:
                 self._options[name] = [spec.options]
                 self._sources[name] = unread
@@ -329,28 +337,32 @@ class _HostnameRequests:
     def add_route(self, route: Route, evaluation: RouteEvaluation, labels: Mapping[str, str] | None) -> None:
         """Record a route's hostnames, and the reasons for those that it cannot have."""
         matched = route_hostnames(self._gateway, route, labels)
-        # Any route can reference a Gateway, so routes that no listener allows get only the remaining status entries.
+        # At most MAX_SKIPPED_HOSTNAMES are reported, and anyone can point a route at a Gateway. Routes that no listener
+        # allows are therefore listed last, where they cannot crowd out the others.
         report = self._skipped if is_route_allowed(self._gateway, route, labels) else self._disallowed
         report.add(route, _skip_unmatched(self._gateway, route, matched))
+        requested = matched
         if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
             self._skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
             if evaluation.acceptance is RouteAcceptance.REJECTED:
                 return
-            matched &= self._published.keys()
-        for name in matched:
+            # While its acceptance is unknown, a route keeps its published hostnames but gets no new ones.
+            requested = matched & self._published.keys()
+        for name in requested:
             self._sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
         if route.annotations.blockers:
-            self._skipped.add(route, route.annotations.skip(matched))
-            self._frozen |= matched & self._published.keys()
+            self._skipped.add(route, route.annotations.skip(requested))
+            self._frozen |= requested & self._published.keys()
             return
-        for name in matched:
+        for name in requested:
             self._options.setdefault(name, []).append(route.annotations.options)
 
     def build_hostnames(self) -> dict[str, DesiredHostname]:
-        hostnames = dict.fromkeys(self._frozen, KEEP)
+        hostnames = dict.fromkeys(self._frozen, KEEP)  # KEEP retains the published state without a time limit.
         # A blocked route must not stop another route's hostname from following the Gateway.
         for name, options in self._options.items():
             retained = [self._published[name].options] if name in self._frozen else []
+            # The field is omitted in the usual case of only HTTPRoutes. `keep_unread` reads it back that way.
             sources = None if self._sources[name] == {"gateway"} else tuple(sorted(self._sources[name]))
             merged = merge_options(options + retained)
             hostnames[name] = DesiredHostname(self._gateway.addresses, merged, sources=sources)

@@ -56,33 +56,39 @@ def project_record_set(
     blocked: bool = False,
     hidden_by: UnitRecordSet | None = None,
 ) -> ProjectedStatus:
-    """Return a RecordSet's desired status, given its stored ZoneUnit `item` and the provider's `result`.
+    """Return the desired status of the RecordSet `claim`.
 
-    While the change guard has `blocked` an update, Programmed keeps describing the stored generation.
-    `hidden_by` is the delegation that hides the records, if any.
+    Args:
+        acceptance: The core controller's verdict on the RecordSet. If it is positive, the provider's Accepted
+            condition is reported instead.
+        item: The RecordSet's entry in the ZoneUnit spec, which can be from an earlier generation.
+        result: The provider's entry for that item in the ZoneUnit status.
+        blocked: Whether the change guard, which holds back mass changes until a user confirms them (see `guard`),
+            blocks an update. Programmed then keeps describing the generation in `item`.
+        hidden_by: The delegation that hides the records, if any.
     """
     generation = claim.meta.generation
-    stored = _StoredRecords.match(item, result) if item is not None else None
-    reported = _current_record_conditions(claim, acceptance, stored) if stored is not None else ()
-    accepted = _accepted_condition(acceptance, reported, generation)
-    if stored is None and not acceptance.accepted:
+    in_unit = _StoredRecords.match(item, result) if item is not None else None
+    provider_conditions = _current_record_conditions(claim, acceptance, in_unit) if in_unit is not None else ()
+    accepted_condition = _accepted_condition(acceptance, provider_conditions, generation)
+    if in_unit is None and not acceptance.accepted:
         programmed = None  # Nothing is published or about to be.
-    elif stored is not None and blocked and not _is_from_previous_claim(stored.item, claim):
-        programmed = _programmed_while_blocked(claim, stored)
+    elif in_unit is not None and blocked and not _is_from_previous_claim(in_unit.item, claim):
+        programmed = _programmed_while_blocked(claim, in_unit)
     else:
         default = _pending_result(claim, acceptance, item)
-        programmed = _project_condition(reported, ConditionType.PROGRAMMED, generation, default)
+        programmed = _project_condition(provider_conditions, ConditionType.PROGRAMMED, generation, default)
 
     before: Sequence[Condition] = claim.status.conditions
     if programmed is None:
-        desired = [accepted]
+        desired = [accepted_condition]
         before = _without_condition(before, ConditionType.PROGRAMMED)
     else:
-        desired = [accepted, _with_hidden_warning(programmed, hidden_by)]
+        desired = [accepted_condition, _with_hidden_warning(programmed, hidden_by)]
     status = RecordSetStatus(
         observed_generation=generation,
         zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
-        provider=_record_set_data(claim, stored),
+        provider=_record_set_data(claim, in_unit),
         conditions=with_health(merge_conditions(before, desired, now), generation, before),
     )
     # A Programmed condition that is no longer true must not linger while a provisional status is delayed.
@@ -108,21 +114,21 @@ class _StoredRecords:
 
 
 def _current_record_conditions(
-    claim: RecordSet, acceptance: ConditionResult, stored: _StoredRecords
+    claim: RecordSet, acceptance: ConditionResult, in_unit: _StoredRecords
 ) -> tuple[Condition, ...]:
     """Return the provider's conditions that apply to the RecordSet as it is now."""
-    if claim.deleting and stored.item.deletion_requested:
+    if claim.deleting and in_unit.item.deletion_requested:
         # Deletion increments the RecordSet's generation but not the item's. Report what delays the provider anyway.
-        return tuple(condition for condition in stored.conditions if condition.status is not ConditionStatus.TRUE)
-    return stored.conditions if _item_is_current(claim, stored.item, acceptance) else ()
+        return tuple(condition for condition in in_unit.conditions if condition.status is not ConditionStatus.TRUE)
+    return in_unit.conditions if _item_is_current(claim, in_unit.item, acceptance) else ()
 
 
-def _programmed_while_blocked(claim: RecordSet, stored: _StoredRecords) -> Condition | None:
+def _programmed_while_blocked(claim: RecordSet, in_unit: _StoredRecords) -> Condition | None:
     """Return the Programmed condition of the generation that stays published."""
-    reported = find_condition(stored.conditions, ConditionType.PROGRAMMED)
+    reported = find_condition(in_unit.conditions, ConditionType.PROGRAMMED)
     if reported is None:
         return find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
-    return reported.model_copy(update={"observed_generation": stored.item.observed_generation})
+    return reported.model_copy(update={"observed_generation": in_unit.item.observed_generation})
 
 
 def _with_hidden_warning(programmed: Condition, hidden_by: UnitRecordSet | None) -> Condition:
@@ -135,12 +141,12 @@ def _with_hidden_warning(programmed: Condition, hidden_by: UnitRecordSet | None)
     return programmed.model_copy(update={"message": warning})
 
 
-def _record_set_data(claim: RecordSet, stored: _StoredRecords | None) -> ProviderData | None:
-    if stored is None:
+def _record_set_data(claim: RecordSet, in_unit: _StoredRecords | None) -> ProviderData | None:
+    if in_unit is None:
         return None
-    if stored.result is None:  # The previous data stays until the provider has applied the change.
+    if in_unit.result is None:  # The previous data stays until the provider has applied the change.
         return claim.status.provider
-    return _public_data(stored.result.provider)
+    return _public_data(in_unit.result.provider)
 
 
 def project_zone(
@@ -279,17 +285,18 @@ def _pending_result(claim: RecordSet, acceptance: ConditionResult, item: UnitRec
 
 
 def _item_is_current(claim: RecordSet, item: UnitRecordSet, acceptance: ConditionResult) -> bool:
-    """Return whether an item is known to come from the current RecordSet.
-
-    The composition already hides the stale results of accepted RecordSets. A rejected one may have been recreated
-    with different payloads, which cannot be compared across versions. It counts as current only if its status
-    already has a provider result.
-    """
+    """Return whether an item is known to describe this RecordSet, and not a deleted one with the same name."""
     if not item_matches_claim(claim, item):
         return False
+    # That comparison skips the options and adoption, because the item may store them in another provider version. It is
+    # enough if neither side has any. It is also enough for an accepted RecordSet: the composition updates its item, and
+    # hides the old result if that changes anything (`Composition.stale_results`).
     payloads = (claim.spec.options, claim.spec.adoption, item.options, item.adoption)
     if acceptance.accepted or all(payload is None for payload in payloads):
         return True
+    # The item of a rejected RecordSet is not updated, so it may have the options of a deleted one. The status tells the
+    # cases apart. A recreated object starts without one and gets only AWAITING_PROVIDER, so any other Programmed
+    # condition for this generation shows that the item was current before the RecordSet was rejected.
     reported = find_condition(claim.status.conditions, ConditionType.PROGRAMMED)
     if reported is None or reported.observed_generation != claim.meta.generation:
         return False
@@ -301,6 +308,11 @@ def _item_is_current(claim: RecordSet, item: UnitRecordSet, acceptance: Conditio
 
 
 def _is_from_previous_claim(item: UnitRecordSet, claim: RecordSet) -> bool:
+    """Return whether an item is certain to come from a deleted RecordSet with the same name.
+
+    Every edit of a spec increments the generation, so different content at the same generation proves that the object
+    was recreated. With different generations, the item may simply predate an edit.
+    """
     return item.observed_generation == claim.meta.generation and not item_matches_claim(claim, item)
 
 

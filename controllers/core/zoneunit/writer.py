@@ -2,6 +2,10 @@
 
 ZoneUnit specs and finalizers are written with a resourceVersion precondition, so a stale cache causes a conflict
 rather than a wrong write.
+
+A *claim* is a Zone or RecordSet, and an *item* is a RecordSet's entry in a ZoneUnit part. If the API server rejects a part,
+a reduced spec is written instead. The items whose changes it leaves out are *unwritten*, and the changes that depend on
+them are reverted too. A `WriteFailure` describes the outcome for one part.
 """
 
 from __future__ import annotations
@@ -81,7 +85,7 @@ class _PartWrites:
         moved: The items that the pass moves to another part.
         needs_mark: Whether a change spans several parts, so that providers must wait until all are written.
         marked: The parts that have the write-in-progress annotation.
-        unwritten: The RecordSets whose changes have been rejected so far.
+        unwritten: The RecordSets whose changes were left out of the parts that the pass has tried so far.
     """
 
     inputs: ZoneInputs
@@ -95,10 +99,13 @@ class _PartWrites:
     def unit(self, part: int) -> ZoneUnit | None:
         return next((unit for unit in self.inputs.units if unit.spec.part == part), None)
 
-    def without_blocked(self, spec: ZoneUnitSpec, failed: Collection[ObjectKey]) -> ZoneUnitSpec:
-        """Return `spec` without the replacements and moves that need a `failed` item."""
-        blocked = {*blocked_members(self.replacements, failed), *self.moved.intersection(failed)}
-        return self.current.revert(spec, blocked)
+    def revert_dependents(self, spec: ZoneUnitSpec, unwritten: Collection[ObjectKey]) -> ZoneUnitSpec:
+        """Return `spec` without the replacements and moves that need an `unwritten` item.
+
+        Otherwise, old records would be removed although the item that takes their place is not stored.
+        """
+        dependents = {*blocked_members(self.replacements, unwritten), *self.moved.intersection(unwritten)}
+        return self.current.revert(spec, dependents)
 
 
 class ZoneUnitWriter:
@@ -161,7 +168,7 @@ class ZoneUnitWriter:
         writes = _PartWrites(inputs, composition.current, replacements, moved, needs_mark, marked)
         failures: dict[int, WriteFailure] = {}
         for desired in changed:
-            spec = writes.without_blocked(desired, writes.unwritten)
+            spec = writes.revert_dependents(desired, writes.unwritten)
             try:
                 await self._write(writes, spec)
             except (TooLarge, Invalid) as error:
@@ -260,8 +267,10 @@ class ZoneUnitWriter:
         failure = WriteFailure(spec.part, error, unit.spec if unit else None, errors_by_claim(error, spec))
         old = failure.stored or spec.model_copy(update={"record_sets": ()})
         for reduced in fallback_specs(old, spec, failure.errors):
-            omitted = set(replace(failure, stored=reduced).unwritten_claims(spec.record_sets))
-            fallback = writes.without_blocked(reduced, omitted)
+            # Find the items that would be unwritten if the API server stored `reduced` in place of `spec`.
+            outcome_if_stored = replace(failure, stored=reduced)
+            unwritten = set(outcome_if_stored.unwritten_claims(spec.record_sets))
+            fallback = writes.revert_dependents(reduced, unwritten)
             is_needed = spec.part == 0 or bool(fallback.record_sets)
             if unit is None and not is_needed:
                 break

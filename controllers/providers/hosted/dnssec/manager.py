@@ -127,7 +127,14 @@ class KeyManager:
     async def prepare(
         self, view: HostedView, main: ZoneUnit, decision: PublishDecision, history: SnapshotHistory | None
     ) -> ZoneKeys | None:
-        """Call `reconcile` with the inputs of a hosted zone's reconcile."""
+        """Bring a zone's keys up to date before it is published. Return how to sign it, or None if DNSSEC does not apply.
+
+        This has side effects: through `reconcile`, it can generate keys, create or update the zone's Secret, and delete
+        that Secret once it holds no keys.
+
+        Raises:
+            KubeError: Writing the Secret failed in a way that a retry can fix.
+        """
         if decision.action is PublishAction.CONFLICT:  # The Zone that serves the domain may use the same Secret.
             self.forget(view.key)
             return None

@@ -4,6 +4,11 @@ A ZSK is replaced by pre-publication and a KSK by the double-KSK method (RFC 758
 algorithm signs the whole zone before its DS record is offered (RFC 6781 section 4.1.4).
 
 `add_keys` puts keys into the ring, and `advance` moves them through `TRANSITIONS` until they leave it.
+
+A key starts as Published: it is in the DNSKEY set, but resolvers may not know it yet. A KSK is Ready once the parent can
+safely add its DS record, and Active while all of the parent's servers have that record. Ready and Active KSKs are
+*offered* (`KeyRing.offered`): the parent should have their DS records. A ZSK is never Ready, and signs while it is Active.
+A Retired key has a successor, and stays until no cached record can refer to it.
 """
 
 from __future__ import annotations
@@ -128,10 +133,14 @@ class _Step:
     now_s: int
     delay_s: int
     kept: dict[Key, Key] = field(default_factory=dict)
-    """The new form of each key that stays in the ring."""
+    """The new form of each key that has been visited and stays in the ring. It grows as `move_keys` proceeds."""
 
     def move_keys(self) -> KeyRing:
-        # The evidence for a key includes what happens to newer keys, and that for a ZSK what happens to the KSKs.
+        """Visit all KSKs and then all ZSKs, each from newest to oldest.
+
+        `_holds` relies on this order. When a key is visited, `kept` has the outcome for the newer keys of its role and
+        for no older one. When a ZSK is visited, it also has the outcome for every KSK.
+        """
         for role in (KSK, ZSK):
             for key in reversed(self.ring.select(role)):
                 moved = self._move(key)
@@ -186,16 +195,21 @@ class _Step:
             case Evidence.DS_REPLACED:
                 return parent is not None and parent.all_refer_to(*offered) and not parent.any_refers_to(key)
             case Evidence.NEWER_KSK:
-                return bool(self._promoted(KSK, READY))
+                return bool(self._newer_promoted(KSK, READY))
             case Evidence.NEWER_ZSK:
-                return key.algorithm in _algorithms(self._promoted(ZSK, ACTIVE))
+                return key.algorithm in _algorithms(self._newer_promoted(ZSK, ACTIVE))
             case Evidence.ALGORITHM_REMOVED:
-                return key.algorithm not in _algorithms([each for each in self.kept if each.role is KSK])
+                # Only ZSKs use this evidence, so every KSK has been visited.
+                remaining_ksks = [each for each in self.kept if each.role is KSK]
+                return key.algorithm not in _algorithms(remaining_ksks)
             case _:
                 assert_never(evidence)
 
-    def _promoted(self, role: Role, target: KeyState) -> list[Key]:
-        """Return the keys that have moved from Published to `target` in this step."""
+    def _newer_promoted(self, role: Role, target: KeyState) -> list[Key]:
+        """Return the keys that have moved from Published to `target` in this step.
+
+        They are all newer than the key that is being visited, because `move_keys` has not reached the older ones.
+        """
         moved = (self.kept[key] for key in self.ring.select(role, PUBLISHED) if key in self.kept)
         return [key for key in moved if key.state is target]
 

@@ -2,6 +2,10 @@
 
 A RecordSet that becomes invalid or disallowed is *blocked*, and keeps its last published records. A terminating RecordSet
 is *replaced* if others take over its name. Its records stay published until one of its *replacements* can be published.
+
+An *item* is a RecordSet's entry in the ZoneUnit. If several that are not terminating have the same name and type, the
+first is the *winner*. An *owner name* is the DNS name of a record. An *alias* is a RecordSet whose addresses the controller
+resolves from a target name. A CNAME or DNAME is instead said to *redirect* a name.
 """
 
 from __future__ import annotations
@@ -72,21 +76,21 @@ class Restrictions:
         """Return whether a problem of the RecordSet itself keeps it from being published. Nothing blocks a deletion."""
         if item.source.deletion_requested:
             return False
-        return not item.source.allowed or bool(item.error) or self.aliases_name_server(item.record_key)
+        return not item.source.allowed or bool(item.error) or self.redirects_name_server(item.record_key)
 
     def keeps_published(self, item: DesiredRecordSet) -> bool:
         """Return whether the RecordSet keeps its published records instead of getting the desired ones."""
         return self.frozen or self.blocks(item)
 
-    def aliases_name_server(self, key: RecordKey) -> bool:
-        """Return whether a record set makes a name server's name an alias, which RFC 2181 section 10.3 forbids."""
+    def redirects_name_server(self, key: RecordKey) -> bool:
+        """Return whether a record set redirects a name server's name, which RFC 2181 section 10.3 forbids."""
         if key.type not in (RecordType.CNAME, RecordType.DNAME):
             return False
-        return any(key in aliasing_keys(name) for name in self.name_servers)
+        return any(key in redirecting_keys(name) for name in self.name_servers)
 
 
-def aliasing_keys(name: str) -> list[RecordKey]:
-    """Return the record sets that would make a name an alias: a CNAME at the name, or a DNAME above it."""
+def redirecting_keys(name: str) -> list[RecordKey]:
+    """Return the record sets that would redirect a name: a CNAME at the name, or a DNAME above it."""
     above = () if name == APEX else (*ancestors(name), APEX)
     return [RecordKey(name, RecordType.CNAME), *(RecordKey(each, RecordType.DNAME) for each in above)]
 
@@ -98,8 +102,8 @@ def needs_published(parts: Iterable[DesiredRecordSets], restrictions: Restrictio
 
 def desired_entries(parts: Iterable[DesiredRecordSets]) -> SnapshotEntries:
     """Return the entries that would be published if no RecordSet were blocked."""
-    owners = _find_owners(chain.from_iterable(parts))
-    return {key: item.entry for key, item in owners.items() if item.entry is not None}
+    winners = _find_winners(chain.from_iterable(parts))
+    return {key: item.entry for key, item in winners.items() if item.entry is not None}
 
 
 def build_content(
@@ -110,21 +114,22 @@ def build_content(
     The result for a name depends only on the items and entries at that name. `ContentCache` relies on this.
     """
     items = list(chain.from_iterable(parts))
-    owners = _find_owners(items)
+    winners = _find_winners(items)
     terminating = {item.record_key for item in items if item.source.deletion_requested}
 
     entries: dict[RecordKey, SnapshotEntry] = {}
-    for key, item in owners.items():
+    for key, item in winners.items():
         entry = _select_entry(item, published, restrictions, is_replacement=key in terminating)
         if entry is not None:
             entries[key] = entry
 
     # Some published records stay although no RecordSet wants them any more, so that their name keeps resolving.
+    # They stay on behalf of the replaced RecordSet, whose status then names the replacement in `blockers`.
     blockers: dict[ObjectKey, ObjectKey] = {}
     for replaced, blocker in _delayed_deletions(items, published, restrictions):
         entries[replaced.record_key] = published[replaced.record_key]
         blockers[replaced.key] = blocker.key
-    entries |= _cnames_awaiting_aliases(owners.values(), published, entries)
+    entries |= _cnames_awaiting_aliases(winners.values(), published, entries)
 
     excess = _excess_types(entries)
     for key in excess:
@@ -133,23 +138,23 @@ def build_content(
     def disposition(item: DesiredRecordSet) -> Disposition:
         if item.source.deletion_requested:
             return Disposition.DELETING
-        if owners[item.record_key] is not item:
+        if winners[item.record_key] is not item:
             return Disposition.DUPLICATE
         if item.record_key in excess:
             return Disposition.TOO_MANY_TYPES
-        return _owner_disposition(item, entries.get(item.record_key), restrictions)
+        return _winner_disposition(item, entries.get(item.record_key), restrictions)
 
     dispositions = tuple(tuple(map(disposition, part)) for part in parts)
     return SnapshotContent(entries, dispositions, blockers, tuple(map(_owner_names, parts)))
 
 
-def _find_owners(items: Iterable[DesiredRecordSet]) -> dict[RecordKey, DesiredRecordSet]:
-    """Return the item that defines each record set: the first one that is not terminating."""
-    owners: dict[RecordKey, DesiredRecordSet] = {}
+def _find_winners(items: Iterable[DesiredRecordSet]) -> dict[RecordKey, DesiredRecordSet]:
+    """Return the winner for each name and type: the first item that is not terminating."""
+    winners: dict[RecordKey, DesiredRecordSet] = {}
     for item in items:
         if not item.source.deletion_requested:
-            owners.setdefault(item.record_key, item)
-    return owners
+            winners.setdefault(item.record_key, item)
+    return winners
 
 
 def _owner_names(items: Iterable[DesiredRecordSet]) -> frozenset[str]:
@@ -164,16 +169,18 @@ def _select_entry(
         return item.entry
     entry = published.get(item.record_key)
     if is_replacement and entry != item.entry:
-        return None  # These records are the replaced RecordSet's. A replacement must not inherit them.
+        # The published records are the replaced RecordSet's, so this item has none of its own to keep.
+        # `_delayed_deletions` alone decides whether they stay, because that depends on all of the replacements.
+        return None
     return entry
 
 
-def _owner_disposition(
+def _winner_disposition(
     item: DesiredRecordSet, selected: SnapshotEntry | None, restrictions: Restrictions
 ) -> Disposition:
     if item.error:
         return Disposition.INVALID
-    if restrictions.aliases_name_server(item.record_key):
+    if restrictions.redirects_name_server(item.record_key):
         return Disposition.CNAME_AT_NAME_SERVER
     if selected != item.entry:
         return Disposition.DEFERRED

@@ -22,9 +22,9 @@ from controllers.providers.hosted.zoneunit.content import (
     ContentCache,
     Restrictions,
     SnapshotContent,
-    aliasing_keys,
     desired_entries,
     needs_published,
+    redirecting_keys,
     reject_dangling_replacements,
 )
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
@@ -240,12 +240,14 @@ class SnapshotPublisher:
         if content is None:
             return PublishResult(view.manifest, None, UNKNOWN_CONTENT)
         if decision.header is None:
-            return PublishResult(view.manifest, content, decision.programmed)
+            # A snapshot needs a header (the SOA and name servers). A frozen or waiting zone reuses the published one,
+            # and there is none. For a frozen zone, `decision.programmed` says why, such as an unaccepted ZoneClass.
+            return PublishResult(view.manifest, content, blocked_reason=decision.programmed)
         if signing.error and not _is_published_unsigned(view):
             # The parent may have a DS record, and resolvers would then reject an unsigned zone.
             return PublishResult(view.manifest, content, signing.error)
 
-        header = _without_aliased_glue(decision.header, content.entries)
+        header = _without_redirected_glue(decision.header, content.entries)
         signed_entries = await signing.sign(header, content.entries, self._now_s())
         page_count = state.layout.page_count if state.layout is not None else _published_page_count(view)
         layout = build_layout(view.key.name, header, signed_entries, page_count, state.layout)
@@ -256,8 +258,11 @@ class SnapshotPublisher:
         if wait_s and layout.digest != history.digest:
             return PublishResult(view.manifest, content, wait_s=wait_s)
 
+        # The signatures are written, because they are in the layout's `pages` or `inline`. `_commit` uses `entries` only
+        # for the history of records and TTLs, which must not contain the records that the signer adds.
+        layout_to_commit = replace(layout, entries=content.entries)
         try:
-            manifest = await self._commit(view, main, replace(layout, entries=content.entries), history, signing)
+            manifest = await self._commit(view, main, layout_to_commit, history, signing)
         except (RetryableError, Conflict, AlreadyExists):
             raise
         except KubeError as error:
@@ -271,7 +276,7 @@ class SnapshotPublisher:
 
         if manifest is not view.manifest:
             state.debouncer.record_run(started, self._clock())
-        state.layout = layout
+        state.layout = layout  # The next `build_layout` compares signed entries to find the pages that changed.
         signing.record_publication(history)
         return PublishResult(manifest, content, created=view.manifest is None)
 
@@ -469,13 +474,15 @@ def _select_content(
     return state.get_content(items, published, restrictions)
 
 
-def _without_aliased_glue(header: ZoneHeader, entries: SnapshotEntries) -> ZoneHeader:
-    """Drop the addresses of name servers whose name is an alias in `entries`, since a zone cannot have both.
+def _without_redirected_glue(header: ZoneHeader, entries: SnapshotEntries) -> ZoneHeader:
+    """Drop the addresses of name servers that a CNAME or DNAME in `entries` redirects, since a zone cannot have both.
 
     Such a CNAME or DNAME was published before the ZoneClass added the name server, so it takes precedence.
     """
-    aliased = {name for name in in_zone_name_servers(header) if any(key in entries for key in aliasing_keys(name))}
-    return without_addresses(header, aliased)
+    redirected = {
+        name for name in in_zone_name_servers(header) if any(key in entries for key in redirecting_keys(name))
+    }
+    return without_addresses(header, redirected)
 
 
 def _is_published_unsigned(view: HostedView) -> bool:
