@@ -135,40 +135,53 @@ def check_removed(desired: DesiredRecordSet, answers: ServerAnswers) -> Conditio
 
 def evaluate_zone_authority(probe_round: ProbeRound) -> ConditionResult:
     """Return the zone's Programmed condition, which requires every server to be authoritative."""
-    answers = probe_round.apex(dns.rdatatype.SOA)
-    errors = [*probe_round.errors]
+    condition = _authority_condition(probe_round)
+    warnings = [*probe_round.errors]
     if omitted := probe_round.unqueried_servers():
-        errors.append(
-            f"the apex NS set includes servers that are not queried: {format_list(omitted, MAX_SERVERS_IN_MESSAGE)}"
-        )
-    note = f" Warnings: {'; '.join(dict.fromkeys(errors))}." if errors else ""
+        names = format_list(omitted, MAX_SERVERS_IN_MESSAGE)
+        warnings.append(f"the apex NS set includes servers that are not queried: {names}")
+    if warnings:
+        condition = replace(condition, message=f"{condition.message} Warnings: {'; '.join(dict.fromkeys(warnings))}.")
+    return _truncate_message(condition)
+
+
+def _authority_condition(probe_round: ProbeRound) -> ConditionResult:
+    """Judge the servers' answers to the SOA query at the apex."""
+    answers = probe_round.apex(dns.rdatatype.SOA)
     if not answers:
         reason = Reason.EXTERNAL_RESOURCE_NOT_FOUND if probe_round.denied else Reason.PROVIDER_UNAVAILABLE
-        return _truncate_message(condition_false(reason, f"No name servers were found for {probe_round.zone}.{note}"))
-    lame = [(name, answer) for name, answer in answers if answer.outcome in (AnswerKind.LAME, AnswerKind.REFERRAL)]
-    absent = [(name, answer) for name, answer in answers if answer.outcome in (AnswerKind.NO_NAME, AnswerKind.NO_DATA)]
-    unknown = [
-        (name, answer)
-        for name, answer in answers
-        if not answer.outcome.is_answer and answer.outcome is not AnswerKind.LAME
-    ]
-    if lame or absent:
-        text = f"Not authoritative for {probe_round.zone}: {_format_answers(lame + absent)}.{note}"
-        return _truncate_message(condition_false(Reason.PROVIDER_CONFLICT, text))
-    if len(unknown) == len(answers):
-        return _truncate_message(
-            condition_false(Reason.PROVIDER_UNAVAILABLE, f"No name server answers: {_format_answers(unknown)}.{note}")
-        )
-    if unknown:
-        return _truncate_message(
-            condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No answer from {_format_answers(unknown)}.{note}")
-        )
-    serials = {value.split()[2] for _, answer in answers for value in answer.values}
-    if len(serials) > 1:
-        serial_list = ", ".join(f"{name} {value.split()[2]}" for name, answer in answers for value in answer.values)
-        note = f" Serials differ: {serial_list}.{note}"
-    message = f"{len(answers)} of {len(answers)} servers are authoritative for the zone.{note}"
-    return _truncate_message(ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message))
+        return condition_false(reason, f"No name servers were found for {probe_round.zone}.")
+
+    # One server that denies the zone is proof of a misconfiguration, whatever the others answer.
+    lame = _with_outcome(answers, AnswerKind.LAME, AnswerKind.REFERRAL)
+    without_soa = _with_outcome(answers, AnswerKind.NO_NAME, AnswerKind.NO_DATA)
+    if lame or without_soa:
+        text = f"Not authoritative for {probe_round.zone}: {_format_answers([*lame, *without_soa])}."
+        return condition_false(Reason.PROVIDER_CONFLICT, text)
+
+    unanswered = [(name, answer) for name, answer in answers if not answer.outcome.is_answer]
+    if len(unanswered) == len(answers):
+        return condition_false(Reason.PROVIDER_UNAVAILABLE, f"No name server answers: {_format_answers(unanswered)}.")
+    if unanswered:
+        return condition_unknown(Reason.PROVIDER_UNAVAILABLE, f"No answer from {_format_answers(unanswered)}.")
+
+    # Serials differ during every zone transfer, so a difference is only mentioned.
+    message = f"{len(answers)} of {len(answers)} servers are authoritative for the zone.{_serial_note(answers)}"
+    return ConditionResult(ConditionStatus.TRUE, Reason.PROGRAMMED, message)
+
+
+def _with_outcome(answers: ServerAnswers, *outcomes: AnswerKind) -> ServerAnswers:
+    return [(name, answer) for name, answer in answers if answer.outcome in outcomes]
+
+
+def _serial_note(soa_answers: ServerAnswers) -> str:
+    """Return a sentence that lists each server's serial, or the empty string if they agree."""
+    # An SOA record starts with MNAME, RNAME and SERIAL (RFC 1035 section 3.3.13).
+    serials = [(name, soa.split()[2]) for name, answer in soa_answers for soa in answer.values]
+    if len({serial for _, serial in serials}) <= 1:
+        return ""
+    listed = ", ".join(f"{name} {serial}" for name, serial in serials)
+    return f" Serials differ: {listed}."
 
 
 def apex_name_servers(probe_round: ProbeRound) -> tuple[str, ...]:
