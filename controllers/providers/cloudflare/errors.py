@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
@@ -87,7 +88,9 @@ class RejectedError(CloudflareError):
     reason = Reason.PROVIDER_INVALID_REQUEST
 
 
-TOKEN_CODES: Final = frozenset({1000, 6003, 6103, 6111, 9106, 9107, 9109})
+RETRYABLE_STATUSES: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_EARLY})
+INVALID_TOKEN_CODE: Final = 1000
+TOKEN_CODES: Final = frozenset({INVALID_TOKEN_CODE, 6003, 6103, 6111, 9106, 9107, 9109})
 NOT_FOUND_CODES: Final = frozenset({1001, 7003, 81044})
 NO_ROUTE_CODES: Final = frozenset({7000})
 """Codes for an unknown API path. They indicate a wrong base URL, not a missing resource."""
@@ -107,14 +110,9 @@ def classify_error(
     message = format_api_error(status, errors)
     if status == 429 or code in THROTTLE_CODES:
         return ThrottledError(message, code=code, retry_after_s=retry_after_s)
-    if (
-        status >= 500
-        or status in {408, 425}
-        or code in NO_ROUTE_CODES
-        or (status < 400 and code not in NOT_FOUND_CODES | CONFLICT_CODES)
-    ):
+    if _is_outage(status, code):
         return UnavailableError(message, code=code, retry_after_s=retry_after_s)
-    if status == 401 or code == 1000 or (authenticating and code in TOKEN_CODES | AUTHENTICATION_CODES):
+    if _is_invalid_token(status, code, authenticating=authenticating):
         return InvalidTokenError(message, code=code)
     if status == 403 or code in AUTHENTICATION_CODES:
         return AccessDeniedError(message, code=code)
@@ -123,6 +121,21 @@ def classify_error(
     if code in CONFLICT_CODES:
         return AlreadyExistsError(message, code=code)
     return RejectedError(message, code=code)
+
+
+def _is_outage(status: int, code: int) -> bool:
+    """Return whether the response says nothing about the request itself."""
+    if status >= 500 or status in RETRYABLE_STATUSES or code in NO_ROUTE_CODES:
+        return True
+    # With a success status, only a code that names a missing or conflicting resource is a definite answer.
+    return status < 400 and code not in NOT_FOUND_CODES | CONFLICT_CODES
+
+
+def _is_invalid_token(status: int, code: int, *, authenticating: bool) -> bool:
+    if status == 401 or code == INVALID_TOKEN_CODE:
+        return True
+    # On other requests, these codes can also mean that a valid token lacks a permission.
+    return authenticating and code in TOKEN_CODES | AUTHENTICATION_CODES
 
 
 def format_api_error(status: int, errors: Sequence[ApiErrorDetail]) -> str:
