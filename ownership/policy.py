@@ -71,16 +71,13 @@ class RecordSetPolicy:
 
         `records` has one item per unit that the provider can delete: a Cloudflare record or a whole Route 53 record set.
         """
-        if not records or (self.deleting and self.still_desired):
+        if not records:
             return ALLOW
-        owned = {entry.marker.member.identity for entry in self._own_entries()}
-        recovered = tuple(key for key, members in records.items() if members and members <= owned)
-        if recovered and (self.deleting or len(recovered) == len(records)):
-            return Decision(Outcome.RECOVER, recovered=recovered)
         if self.deleting:
-            # An unreadable snapshot may list these records, so completing the deletion could orphan them.
-            unreadable = [each for each in self.view.state.ambiguities if each.affects(self.view.owner_id)]
-            return _freeze_deletions(*unreadable) if unreadable else ALLOW
+            return self._check_untracked_on_deletion(records)
+        recovered = self._recorded_as_own(records)
+        if len(recovered) == len(records):  # Records of another writer must not be mixed with ours.
+            return Decision(Outcome.RECOVER, recovered=recovered)
         ownership = self._lookup(member for members in records.values() for member in members)
         if ownership.owner_kind is OwnerKind.AMBIGUOUS:
             return Decision(
@@ -120,6 +117,21 @@ class RecordSetPolicy:
     def release_entries(self) -> EntryDiff:
         """Return the entries to remove after the RecordSet's records have been deleted."""
         return EntryDiff() if self.still_desired else EntryDiff(removed=self._own_entries())
+
+    def _check_untracked_on_deletion(self, records: Mapping[str, Members]) -> Decision:
+        """Recover this owner's records so that they are deleted too, and leave all others in place."""
+        if self.still_desired:
+            return ALLOW  # The records are the concern of the RecordSet that remains.
+        if recovered := self._recorded_as_own(records):
+            return Decision(Outcome.RECOVER, recovered=recovered)
+        # An unreadable snapshot may list these records, so completing the deletion could orphan them.
+        unreadable = [each for each in self.view.state.ambiguities if each.affects(self.view.owner_id)]
+        return _freeze_deletions(*unreadable) if unreadable else ALLOW
+
+    def _recorded_as_own(self, records: Mapping[str, Members]) -> tuple[str, ...]:
+        """Return the keys of the records whose members are all listed in this owner's snapshot."""
+        owned = {entry.marker.member.identity for entry in self._own_entries()}
+        return tuple(key for key, members in records.items() if members and members <= owned)
 
     def _build_entry(self, member: Member) -> Entry:
         metadata = None if member.type is self.type else {ALIAS_METADATA_KEY: self.type.value}
