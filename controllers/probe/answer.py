@@ -114,21 +114,34 @@ def parse_answer(message: dns.message.Message, question: Question, zone: str) ->
         return Answer(AnswerKind.FAILED, rcode)
     if not message.flags & dns.flags.AA:
         return _parse_referral(message, question, zone, rcode)
+    return _parse_authoritative(message, question, zone, rcode)
+
+
+def _parse_authoritative(message: dns.message.Message, question: Question, zone: str, rcode: str) -> Answer:
+    """Classify a NOERROR or NXDOMAIN response that has the AA flag."""
     chain, ttl_s = _follow_cnames(message, question)
-    end = chain[-1] if chain else question.name
-    found = _find_rrset(message.answer, end, question.type)
-    if found is not None:
-        apex = question.type == dns.rdatatype.NS and question.name == zone
-        if len(found) > (MAX_NAME_SERVERS if apex else MAX_RECORDS):
+    final_name = chain[-1] if chain else question.name
+    records: list[dns.rdata.Rdata] = []
+    if (rrset := _find_rrset(message.answer, final_name, question.type)) is not None:
+        if len(rrset) > _max_records(question, zone):
             return TOO_MANY
-        ttl_s = max(ttl_s or 0, found.ttl)
-    values = frozenset(format_rdata(each) for each in found or ())
+        records = list(rrset)
+        ttl_s = max(ttl_s or 0, rrset.ttl)
+
+    values = frozenset(map(format_rdata, records))
     if chain:
         return Answer(AnswerKind.ALIAS, rcode, values, ttl_s, chain)
-    if values:
-        txt = found if found and question.type == dns.rdatatype.TXT else ()
-        return Answer(AnswerKind.DATA, rcode, values, ttl_s, txt_records=frozenset(each.to_text() for each in txt))
-    return Answer(AnswerKind.NO_NAME if code == dns.rcode.NXDOMAIN else AnswerKind.NO_DATA, rcode)
+    if not records:
+        name_exists = message.rcode() != dns.rcode.NXDOMAIN
+        return Answer(AnswerKind.NO_DATA if name_exists else AnswerKind.NO_NAME, rcode)
+    if question.type == dns.rdatatype.TXT:
+        return Answer(AnswerKind.DATA, rcode, values, ttl_s, txt_records=frozenset(each.to_text() for each in records))
+    return Answer(AnswerKind.DATA, rcode, values, ttl_s)
+
+
+def _max_records(question: Question, zone: str) -> int:
+    is_apex_ns = question.type == dns.rdatatype.NS and question.name == zone
+    return MAX_NAME_SERVERS if is_apex_ns else MAX_RECORDS
 
 
 def format_rdata(rdata: dns.rdata.Rdata) -> str:
