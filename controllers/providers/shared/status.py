@@ -8,6 +8,7 @@ Patches test each entry's key before changing it by index, so a stale cache cann
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -239,22 +240,29 @@ class _PartStatusBuilder:
     def set_items(self, items: Sequence[ZoneUnitItem], results: Iterable[ItemResult], moves: _MovedEntries) -> None:
         """Apply RecordSet results, preserving entry order to keep the patch small."""
         existing = {entry.key: entry for entry in self._old.record_sets}
+        # An entry that is moving to another part stays here until that part has stored it.
         next_entries = {key: entry for key, entry in moves.by_key.items() if key in existing}
         for item, result in zip(items, results, strict=True):
-            entry = existing.get(item.key) or moves.by_key.get(item.key)
             if result.deleted:
                 continue
+            entry = existing.get(item.key) or moves.by_key.get(item.key)
             if entry is None or not _entry_matches(entry, item, result):
                 entry = self._next_entry(entry, item, result)
             if entry is not None:
                 next_entries[item.key] = entry
-        entries = [next_entries[key] for key in existing if key in next_entries]
-        entries += [entry for key, entry in next_entries.items() if key not in existing]
-        changed = len(entries) != len(self._entries) or any(
-            old is not new for old, new in zip(self._entries, entries, strict=True)
-        )
-        if changed:
-            self._entries = tuple(entries)
+        self._store_entries(next_entries, existing)
+
+    def _store_entries(
+        self, entries: Mapping[ObjectKey, UnitRecordSetStatus], existing: Mapping[ObjectKey, UnitRecordSetStatus]
+    ) -> None:
+        """Store the entries in the order of the `existing` ones, followed by those that are new."""
+        kept = [entries[key] for key in existing if key in entries]
+        added = [entry for key, entry in entries.items() if key not in existing]
+        ordered = (*kept, *added)
+        # `build` detects a change by identity, so the old tuple must stay if it holds the same objects.
+        unchanged = len(ordered) == len(self._entries) and all(map(operator.is_, ordered, self._entries))
+        if not unchanged:
+            self._entries = ordered
 
     def set_zone(self, zone: ZoneResult) -> None:
         old = self._old.zone or UnitZoneStatus()
