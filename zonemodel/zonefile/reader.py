@@ -250,18 +250,33 @@ class ZoneReader:
         if line.startswith("$"):
             self._unparsed.append(UnparsedRecord(None, first, error))
             return
-        words, ttl_s = words[0 if line[0] in " \t" else 1 :], self._ttl.implied_s
-        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
-            if (word := words.pop(0))[0].isdigit():
-                # Without $TTL, later records inherit this TTL. If it is invalid, they must not get an older one.
-                ttl_s = self._ttl.last_s = self._ttl.soa_minimum_s = None
-                if words and words[0][:1].isalpha():
-                    with suppress(ZoneFileError):
-                        ttl_s = self._ttl.last_s = _parse_ttl(word, Location(self._name, number))
-                is_usable &= ttl_s is not None
-        kind, fields = words[0].upper() if words else "record", tuple(words[1:]) if is_usable else ()
+        has_owner = line[0] not in " \t"
+        if has_owner:
+            words = words[1:]
+        ttl_s, is_ttl_valid = self._pop_ttl_and_class(words, Location(self._name, number))
+        kind = words[0].upper() if words else "record"
+        fields = tuple(words[1:]) if is_usable and is_ttl_valid else ()
         owner = None if self._owner is None else WireName(self._owner.to_digestable())
         self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin))
+
+    def _pop_ttl_and_class(self, words: list[str], location: Location) -> tuple[int | None, bool]:
+        """Remove the words before a skipped record's type. Return its TTL and whether every stated TTL was valid."""
+        ttl_s, is_valid = self._ttl.implied_s, True
+        while words and (words[0].upper() == "IN" or words[0][:1].isdigit()):
+            word = words.pop(0)
+            if word.upper() == "IN":
+                continue
+            ttl_s = None
+            precedes_class_or_type = bool(words) and words[0][:1].isalpha()
+            if precedes_class_or_type:
+                with suppress(ZoneFileError):
+                    ttl_s = _parse_ttl(word, location)
+            if ttl_s is None:
+                is_valid = False
+            # Without $TTL, later records inherit this TTL. If it is invalid, they must not get an older one.
+            self._ttl.last_s = ttl_s
+            self._ttl.soa_minimum_s = None
+        return ttl_s, is_valid
 
     def _skip_line(self, number: int, error: ZoneFileError) -> None:
         """Resume after a line that cannot be tokenized. Raise `error` if its entry could continue on later lines."""
