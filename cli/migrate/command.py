@@ -166,43 +166,60 @@ def external_dns_command(
         raise typer.BadParameter("this flag is required; the command only prints a plan", param_hint="--plan")
     if sum(map(bool, (route53, cloudflare, server, zone_file))) != 1:
         raise typer.BadParameter("specify exactly one of --route53, --cloudflare, --server and --zone-file")
-    if gateway_namespace and not leave_to_sources:
-        raise typer.BadParameter("requires --leave-to-sources", param_hint="--gateway-namespace")
-    if names and not server:
-        raise typer.BadParameter("requires --server", param_hint="--name")
-    domain, cloud = _parse_domain(zone), "cloudflare" if cloudflare else "route53"
+    _require_companion("--gateway-namespace", gateway_namespace, "--leave-to-sources", leave_to_sources)
+    _require_companion("--name", names, "--server", server)
+    domain = _parse_domain(zone)
     if (policy is Policy.UPSERT_ONLY) != (identity is not None):
         raise typer.BadParameter("--policy upsert-only and --identity must be used together")
+
+    cloud = "cloudflare" if cloudflare else "route53"
+    cloud_zone_id = route53 or cloudflare
+    zone_class = zone_class or cloud
     if policy is Policy.UPSERT_ONLY:
         # A class of its own, so that applying the plan does not change the policy of other zones.
-        zone_class = f"{zone_class or cloud}-upsert-only"
+        zone_class = f"{zone_class}-upsert-only"
     affix = Affix(txt_prefix.lower(), txt_suffix.lower(), txt_wildcard.lower())
     target = ImportTarget(
         parse_object_name(zone_name or zone_object_name(domain), "--zone-name"),
         namespace,
-        NamespacedRef(name=parse_object_name(zone_class or cloud, "--zone-class")),
+        NamespacedRef(name=parse_object_name(zone_class, "--zone-class")),
         parse_provider_ref(provider or f"{cloud}.dns.appthrust.io/v1alpha1", ROUTE53_PROVIDER),
     )
     options = MigrationOptions(
         target, affix, owner_id, leave_to_sources, adopt_zone, gateway_namespace or (), apex_namespace
     )
+
     try:
-        if route53 or cloudflare:
+        if cloud_zone_id:
             source = SourceFlags(route53=route53, cloudflare=cloudflare).read()
         else:
             source = SourceZone.from_zone(
                 _read_zone(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
             )
         if source.origin != to_wire(domain):
-            raise typer.BadParameter(f"zone {route53 or cloudflare} has another domain name", param_hint="--zone")
+            raise typer.BadParameter(f"zone {cloud_zone_id} has another domain name", param_hint="--zone")
         found = plan_migration(source, options)
     except (ZoneFileError, ZoneImportError, QueryError, BackendError, OSError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(EXIT_ERROR) from error
     _print_summary(found)
-    classes = [_retaining_class(target, parse_object_name(identity, "--identity"))] if identity is not None else []
-    typer.echo(dump_manifests([*classes, *found.manifests], output_format), nl=False)
+    _print_manifests(found, target, identity, output_format)
     raise typer.Exit(EXIT_SKIPPED if found.warnings else 0)
+
+
+def _require_companion(flag: str, value: object, companion: str, companion_value: object) -> None:
+    """Reject a flag that is set without the flag that gives it a meaning."""
+    if value and not companion_value:
+        raise typer.BadParameter(f"requires {companion}", param_hint=flag)
+
+
+def _print_manifests(
+    plan: MigrationPlan, target: ImportTarget, identity: str | None, output_format: ManifestFormat
+) -> None:
+    manifests = list(plan.manifests)
+    if identity is not None:
+        manifests.insert(0, _retaining_class(target, parse_object_name(identity, "--identity")))
+    typer.echo(dump_manifests(manifests, output_format), nl=False)
 
 
 def _retaining_class(target: ImportTarget, identity: str) -> dict[str, Any]:
