@@ -1,0 +1,111 @@
+"""When the ZoneUnit reconciler renews signatures and adds its finalizer, checked one call at a time."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from math import inf
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from controllers.providers.hosted.dnssec.keys import KeyRing
+from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
+from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
+from controllers.providers.hosted.zoneunit import controller
+from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
+from controllers.providers.shared.reporter import StatusReporter
+from tests.controllers.providers.hosted.builders import DOMAIN, KEY
+from tests.controllers.providers.hosted.harness import INTERVALS, item
+from tests.controllers.providers.hosted.publishing import START, Publishing
+
+
+class Steps:
+    """A reconciler that publishes to an in-memory zone. `prepare` stands in for the key manager."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.zone = zone = Publishing()
+        ring = KeyRing((), policy=DnssecPolicy(enabled=True))
+        self.prepare = AsyncMock(return_value=ZoneKeys(KEY, DOMAIN, KEY, ring=ring, signing=zone.signing))
+        context = Mock(now=zone.clock, wall_clock=lambda: START + timedelta(seconds=zone.passed_s))
+        dnssec = Mock(prepare=self.prepare)
+        self.reconciler = controller.ZoneUnitReconciler(Mock(), context, Mock(), INTERVALS, Mock(), Mock(), dnssec)
+        self.reconciler._publisher = zone.publisher
+        self.reconciler._caches[KEY] = zone.cache
+        monkeypatch.setattr(controller, "gather", lambda *_: zone.view())
+
+    async def publish_signed(self) -> None:
+        self.zone.use_new_keys()
+        await self.zone.publish(item("www"))
+
+    async def renew(self) -> float:
+        return await self.reconciler._renew_signatures(KEY)
+
+    @property
+    def signatures(self) -> object:
+        return self.zone.manifest["spec"]["soaSignatures"]
+
+
+@pytest.fixture
+def steps(monkeypatch: pytest.MonkeyPatch) -> Steps:
+    return Steps(monkeypatch)
+
+
+async def test_unpublished_zone_is_not_renewed(steps: Steps) -> None:
+    assert await steps.renew() == inf
+    steps.prepare.assert_not_called()
+
+
+async def test_renewal_does_not_start_signing_an_unsigned_zone(steps: Steps) -> None:
+    await steps.zone.publish(item("www"))
+    assert await steps.renew() == inf
+    steps.prepare.assert_not_called()
+
+
+async def test_zone_without_its_first_part_is_not_renewed(steps: Steps) -> None:
+    await steps.publish_signed()
+    steps.zone.overrides["parts"] = ()
+    assert await steps.renew() == inf
+    steps.prepare.assert_not_called()
+
+
+async def test_fresh_signatures_are_kept_until_they_are_due(steps: Steps) -> None:
+    await steps.publish_signed()
+    before = steps.signatures
+    assert DAY_S < await steps.renew() < inf
+    assert steps.signatures == before
+
+
+async def test_aging_signatures_are_renewed(steps: Steps) -> None:
+    await steps.publish_signed()
+    before = steps.signatures
+    steps.zone.passed_s = 20 * DAY_S
+    await steps.renew()
+    assert steps.signatures != before
+
+
+async def test_fresh_signatures_are_replaced_when_the_keys_change(steps: Steps) -> None:
+    await steps.publish_signed()
+    before = steps.signatures
+    steps.zone.use_new_keys()
+    await steps.renew()
+    assert steps.signatures != before
+
+
+@pytest.mark.parametrize(
+    ("action", "is_published", "needs_finalizer"),
+    [(PublishAction.SERVE, False, True), (PublishAction.FREEZE, True, True), (PublishAction.FREEZE, False, False)],
+)
+async def test_finalizer_precedes_keys_if_there_will_be_something_to_delete(
+    steps: Steps, monkeypatch: pytest.MonkeyPatch, action: PublishAction, is_published: bool, needs_finalizer: bool
+) -> None:
+    if is_published:
+        await steps.zone.publish(item("www"))
+    add_finalizers = Mock(return_value=[])
+    monkeypatch.setattr(StatusReporter, "add_finalizers", add_finalizers)
+    steps.prepare.side_effect = InterruptedError  # Stop at the first step that can create an object.
+    view = steps.zone.view()
+
+    with pytest.raises(InterruptedError):
+        await steps.reconciler._sync(view, view.parts[0], PublishDecision(action, header=steps.zone.header))
+
+    assert add_finalizers.called is needs_finalizer
