@@ -1,0 +1,134 @@
+"""Tests for packing changes into batches and isolating those that are rejected."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from controllers.providers.shared.lifecycle import batch
+from controllers.providers.shared.lifecycle.batch import Batch, Submission, plans_of, select_batches, submit
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize, Change
+from controllers.providers.shared.lifecycle.plan import Plan, total_size
+from controllers.providers.shared.lifecycle.state import NO_RECORDS
+from kube.objects import ObjectKey
+from tests.controllers.providers.shared.lifecycle.fake import INVALID, OVER_QUOTA, FakeService, Record, a
+from tests.controllers.providers.shared.planning import ZONE
+from tests.ownership.fake_zone import run
+
+
+def creation(claim: str, records: int = 1, characters: int = 0) -> Plan:
+    created = tuple(f"192.0.2.{number}" for number in range(records))
+    return Plan(a(claim), NO_RECORDS, change=Change(a(claim), None, BatchSize(records, characters), created))
+
+
+def deletion(claim: str) -> Plan:
+    deleting = a(claim, deleting=True)
+    return Plan(deleting, NO_RECORDS, change=Change(deleting, None, BatchSize(1), deleted_ids=(claim,)))
+
+
+def replacement() -> list[Plan]:
+    new, old = creation("new"), deletion("old")
+    return [replace(each, item=replace(each.item, name=new.item.name), is_atomic=True) for each in (new, old)]
+
+
+def select(plans: Iterable[Plan], records: int = 1000, failed: Collection[str] = (), per_sync: int = 99) -> list[Batch]:
+    target = BatchSize(records, 100)
+    return select_batches(plans, BatchLimits(target, target, "", per_sync), lambda key: key.name in failed)
+
+
+def names(batches: Iterable[Batch]) -> list[list[str]]:
+    return [[each.key.name for each in plans_of([one])] for one in batches]
+
+
+def names_of(keys: Iterable[ObjectKey]) -> set[str]:
+    return {key.name for key in keys}
+
+
+def send(service: FakeService, batches: Sequence[Batch]) -> Submission:
+    return run(submit(service, ZONE, batches))
+
+
+@given(st.lists(st.tuples(st.integers(1, 10), st.integers(0, 100)), max_size=12))
+def test_every_change_is_in_one_batch_and_every_batch_fits(sizes: list[tuple[int, int]]) -> None:
+    plans = [creation(f"n{number}", *size) for number, size in enumerate(sizes)]
+    batches = select(plans, records=10)
+    assert plans_of(batches) == plans
+    assert all(each and total_size(plans_of([each])).fits(BatchSize(10, 100)) for each in batches)
+
+
+def test_batches_are_filled_to_the_limit_without_splitting_a_record_set() -> None:
+    plans = [creation("a", 3), creation("b", 3), creation("c", 3), creation("large", 7), creation("d", 3)]
+    assert names(select(plans, records=6)) == [["a", "b"], ["c"], ["large"], ["d"]]
+
+
+def test_deletions_come_first_and_plans_without_a_change_are_left_out() -> None:
+    assert names(select([creation("a"), Plan(a("idle"), NO_RECORDS), deletion("b")])) == [["b", "a"]]
+
+
+def test_replacement_is_not_divided_between_batches() -> None:
+    assert names(select([creation("a"), *replacement()], records=1)) == [["old", "new"], ["a"]]
+
+
+def test_changes_that_failed_before_are_sent_alone_and_last() -> None:
+    plans = [creation("a"), creation("b"), creation("c"), *replacement()]
+    assert names(select(plans, failed={"a", "new"})) == [["b", "c"], ["old", "new"], ["a"]]
+
+
+def test_one_sync_sends_a_bounded_number_of_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(batch, "MAX_RETRIES_PER_SYNC", 1)
+    assert names(select(map(creation, "abcde"), records=1, failed="ab", per_sync=2)) == [["c"], ["d"], ["a"]]
+
+
+@pytest.mark.parametrize(("count", "position"), [(1, 0), (2, 0), (2, 1), (7, 3), (100, 0), (100, 57), (100, 99)])
+def test_invalid_change_is_isolated_in_logarithmic_calls(count: int, position: int) -> None:
+    service = FakeService(rejections={f"n{position}": INVALID})
+    submission = send(service, select(creation(f"n{number}") for number in range(count)))
+    assert (names_of(submission.rejected), len(submission.accepted)) == ({f"n{position}"}, count - 1)
+    assert len(service.batches) <= 2 * count.bit_length() + 1
+
+
+def test_replacement_is_rejected_as_a_whole() -> None:
+    service = FakeService(records=[Record("old")], rejections={"new": INVALID})
+    submission = send(service, select([creation("a"), *replacement()]))
+    assert (names_of(submission.rejected), names_of(submission.accepted)) == ({"old", "new"}, {"a"})
+    assert Record("old") in service.records
+
+
+def test_request_lists_all_deletions_before_the_creations() -> None:
+    service = FakeService()
+    send(service, select([*replacement(), deletion("gone")]))
+    assert service.batches == [["old", "gone", "new"]]
+
+
+@pytest.mark.parametrize(("is_retry", "max_calls"), [(True, 3), (False, 14)])
+def test_record_set_over_quota_does_not_block_smaller_ones(is_retry: bool, max_calls: int) -> None:
+    plans = [creation(f"{prefix}{number}", size) for prefix, size in (("a", 4), ("b", 1)) for number in range(20)]
+    service = FakeService(quota=1)
+    submission = send(service, select(plans, failed=names_of(each.key for each in plans) if is_retry else ()))
+    assert names_of(submission.accepted) == {"b0"}
+    assert list(submission.rejected.values()) == [OVER_QUOTA] * 39
+    assert len(service.batches) <= max_calls
+
+
+def test_deletion_proceeds_when_zone_is_at_quota() -> None:
+    service = FakeService(records=[Record("gone")], quota=1)
+    submission = send(service, select([creation("a", 4), creation("b", 4), deletion("gone")], failed={"gone"}))
+    assert names_of(submission.accepted) == {"gone"}
+
+
+def test_quota_error_for_a_change_that_adds_nothing_does_not_affect_others() -> None:
+    service = FakeService(rejections={"new": OVER_QUOTA})
+    assert names_of(send(service, select([*replacement(), creation("a")])).accepted) == {"a"}
+
+
+def test_failed_request_ends_the_submission_and_keeps_its_progress() -> None:
+    outage = ProviderError("The service is unavailable.")
+    service = FakeService(rejections={"b": outage})
+    submission = send(service, select(map(creation, "abc"), records=1))
+    assert (names_of(submission.accepted), names_of(submission.interrupted)) == ({"a"}, {"b"})
+    assert (submission.failure, submission.rejected, service.batches) == (outage, {}, [["a"], ["b"]])
