@@ -59,8 +59,11 @@ class OwnershipTracker:
         self.transient_error: OwnershipError | None = None
         self.needs_operator = False
 
-    async def review(self, plans: Sequence[Plan], replan: Replan) -> list[Plan]:
-        """Recover the records that this owner lists, and block the plans that would harm another owner's."""
+    async def review(self, plans: Sequence[Plan], replan: Replan, desired: Collection[tuple[str, str]]) -> list[Plan]:
+        """Recover the records that this owner lists, and block the plans that would harm another owner's.
+
+        `desired` has the names and types of the zone's items that are not terminating, even those without a plan.
+        """
         plans = [self._block_reserved_name(plan) for plan in plans]
         # The backend confirms what it reads with further requests, which an idle zone can do without.
         is_idle = not any(map(_depends_on_ownership, plans))
@@ -71,7 +74,7 @@ class OwnershipTracker:
             condition = self._record_error(error)
             return [plan.block(condition) if _depends_on_ownership(plan) else plan for plan in plans]
         self._needs_split = view.state.needs_split(self._owner)
-        rules = _Rules(view, self._codec, {plan.item.name_and_type for plan in plans if not plan.item.deleting})
+        rules = _Rules(view, self._codec, desired)
         recovered = {plan.key: ids for plan in plans if (ids := rules.check_foreign(plan).recovered)}
         if recovered:
             plans = [self._block_reserved_name(plan) for plan in replan(recovered)]

@@ -143,7 +143,7 @@ class RecordSetSyncer:
 
         plans = plan_with({})
         if tracker is not None:
-            plans = await tracker.review(plans, plan_with)
+            plans = await tracker.review(plans, plan_with, self._desired_names_and_types())
         plans = planner.block_unsafe(plans)
         plans = self.backoff.hold_back(plans, listing)
         plans = planner.couple_replacements(plans)
@@ -152,8 +152,12 @@ class RecordSetSyncer:
         # A failure to publish blocks plans, and must then also block the other side of their replacements.
         return planner.couple_replacements(await tracker.publish(plans))
 
+    def _desired_names_and_types(self) -> set[tuple[str, str]]:
+        # Not taken from the plans: a terminating zone plans only deletions, which must spare the other items' records.
+        return {item.name_and_type for item in self.store.items if not item.deleting}
+
     def _emit_plan_events(self, plans: Sequence[Plan]) -> None:
-        desired = {plan.item.name_and_type for plan in plans if not plan.item.deleting}
+        desired = self._desired_names_and_types()
         for plan in plans:
             description = f"the existing {plan.item.source.type} records of {plan.item.name}"
             if (change_id := self.store.record_sets[plan.key].change_id) is not None:

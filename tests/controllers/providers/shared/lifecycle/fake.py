@@ -178,7 +178,12 @@ class FakeService(Backend):
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         self._begin("list_records")
-        return Listing(list(self.records))
+        ownership = [
+            Record(f"{name}/{value.hex()}", value.decode(), name, "TXT")
+            for name, values in self.ownership.content.texts.items()
+            for value in values
+        ]
+        return Listing([*self.records, *ownership])
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         self.batches.append([change.item.key.name for change in changes])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from typing import Any
 
 import pytest
 
@@ -121,7 +122,7 @@ def test_deletion_removes_equal_records_that_the_spec_names() -> None:
         pytest.param({"adoption": {"ids": ("1",)}, "ttl": None}, NO_RECORDS, id="invalid item"),
     ],
 )
-def test_deletion_spares_records_that_were_never_adopted(fields: dict[str, object], state: RecordSetState) -> None:
+def test_deletion_spares_records_that_were_never_adopted(fields: dict[str, Any], state: RecordSetState) -> None:
     planned = plan(a("www", ADDRESS, deleting=True, **fields), FIRST, state=state)
     assert (planned.is_deleted, planned.foreign) == (True, [FIRST])
 

@@ -1,0 +1,110 @@
+"""Tests for the deletion rule: what proceeds when the ZoneClass or identity is deleted or unusable."""
+
+from __future__ import annotations
+
+import pytest
+
+from controllers.api.condition import ConditionResult, Reason
+from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING
+from controllers.providers.shared.lifecycle.access import SECRET_NOT_FOUND, check_zone_class
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from tests.controllers.providers.shared.lifecycle.fake import OTHER_ADDRESS, a, cname
+from tests.controllers.providers.shared.lifecycle.harness import CREATED, Cluster, identity, published, zone_class
+
+
+class AccessDeniedError(ProviderError):
+    reason = Reason.PROVIDER_ACCESS_DENIED
+
+
+def blocked_deletion(cluster: Cluster) -> str:
+    """Delete the RecordSet, check that its records stay, and return the explanation."""
+    cluster.apply(a(deleting=True))
+    assert cluster.names == ["www"]
+    return cluster.condition().message
+
+
+@pytest.mark.parametrize("zones", ["Retain", "Delete"])
+@pytest.mark.parametrize("records", ["Retain", "Delete"])
+def test_class_cannot_retain_records_but_delete_their_zone(zones: str, records: str) -> None:
+    result = check_zone_class(Cluster().provider, zone_class(zoneDeletionPolicy=zones, recordDeletionPolicy=records))
+    assert isinstance(result, ConditionResult) == ((zones, records) == ("Delete", "Retain"))
+
+
+def test_deleted_class_allows_only_deletions_even_after_a_restart() -> None:
+    cluster = published(a(), a("kept"))
+    cluster.zone_class = None
+    cluster.restart()
+    cluster.apply(a(deleting=True), a("kept", OTHER_ADDRESS), a("new"))
+    assert (cluster.names, cluster.service.batches[1:], cluster.entry()) == (["kept"], [["www"]], None)
+
+
+def test_deleted_class_causes_no_requests_without_a_deletion() -> None:
+    cluster = published(a())
+    cluster.zone_class = None
+    cluster.apply(a(), a("new"))
+    assert cluster.service.calls == []
+
+
+def test_deleted_class_keeps_records_whose_replacement_is_paused() -> None:
+    cluster = published(a())
+    cluster.zone_class = None
+    cluster.apply(a(deleting=True), cname("new", name="www"))
+    assert [record.type for record in cluster.service.records] == ["A"]
+
+
+def test_invalid_class_is_not_replaced_by_its_saved_settings() -> None:
+    cluster = published(a())
+    cluster.zone_class = zone_class(ownership={"mode": "Snapshot"})
+    assert "ZoneClass team/class is not accepted" in blocked_deletion(cluster)
+
+
+def test_deleted_identity_allows_only_deletions() -> None:
+    cluster = published(a())
+    cluster.identities.clear()
+    cluster.apply(a(deleting=True), a("new"))
+    assert (cluster.names, cluster.entry()) == ([], None)
+
+
+def test_terminating_identity_counts_as_deleted() -> None:
+    cluster = published(a())
+    cluster.identities["pen"] = identity(deletionTimestamp=CREATED)
+    cluster.apply(a(deleting=True), a("new"))
+    assert cluster.names == []
+
+
+def test_restart_loses_the_credentials_of_a_deleted_identity() -> None:
+    cluster = published(a())
+    cluster.identities.clear()
+    cluster.restart()
+    assert "Pen team/pen does not exist. Recreate it." in blocked_deletion(cluster)
+
+
+def test_last_credentials_do_not_stand_in_for_another_identity() -> None:
+    cluster = published(a())
+    cluster.zone_class = zone_class("other")
+    assert "Pen team/other does not exist" in blocked_deletion(cluster)
+
+
+def test_revoked_credentials_of_a_deleted_identity_are_tried_once() -> None:
+    cluster = published(a())
+    cluster.identities.clear()
+    cluster.service.failures["get_zone"] = AccessDeniedError("The token is revoked.")
+    assert "Pen team/pen does not exist" in blocked_deletion(cluster)
+
+
+@pytest.mark.parametrize(("reason", "is_shown"), [(SECRET_NOT_FOUND, True), ("AccountMismatch", False)])
+def test_tenants_see_only_a_missing_secret_of_an_identity_that_is_not_ready(reason: str, is_shown: bool) -> None:
+    cluster = published(a())
+    cluster.identities["pen"] = identity(reason, "Some details.")
+    assert ("Some details." in blocked_deletion(cluster)) == is_shown
+
+
+def test_zone_deletion_waits_for_the_conversion_of_its_class() -> None:
+    cluster = published()
+    cluster.zone_class, cluster.converted = zone_class(zoneDeletionPolicy="Delete"), CONVERSION_PENDING
+    cluster.delete_zone()
+    cluster.settle()
+    assert cluster.has_finalizer, "the saved policy is outdated"
+    cluster.converted = None
+    cluster.settle()
+    assert (cluster.has_finalizer, cluster.service.zone) == (False, None)

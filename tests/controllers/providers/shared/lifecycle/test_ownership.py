@@ -1,0 +1,140 @@
+"""Tests for checking changes against the zone's ownership records, and for publishing those records."""
+
+from __future__ import annotations
+
+from controllers.api.condition import Reason
+from controllers.providers.shared.lifecycle.events import RETAINED
+from controllers.providers.shared.lifecycle.model import Listing
+from controllers.providers.shared.lifecycle.ownership import OwnershipTracker, _ListedRecords
+from controllers.providers.shared.lifecycle.protocol import Intervals
+from controllers.providers.shared.ownership import RESERVED_NAME
+from ownership.backends.protocol import TxtRecord
+from ownership.entry import Entry, build_entry
+from ownership.member import Member, MemberType
+from ownership.naming import MARKER_LABEL, OwnerID, owner_state_name
+from ownership.publish import Publisher
+from ownership.view import read_ownership
+from tests.controllers.providers.shared.lifecycle.fake import (
+    ADDRESS,
+    CODEC,
+    DOMAIN,
+    OTHER_ADDRESS,
+    Record,
+    a,
+    item,
+    plan,
+)
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run
+from tests.ownership.contract import mail_entry, write_standard_snapshot
+from tests.ownership.fake_zone import CallOutcome, FakeBackend
+from zonemodel.name import Fqdn
+
+ME, OTHER = OwnerID("me"), OwnerID("other")
+WWW = Fqdn(f"www.{DOMAIN}")
+TRACKED = {"mode": "Snapshot", "ownerID": ME}
+
+
+def entry(owner: OwnerID) -> Entry:
+    return build_entry(owner, WWW, Member(MemberType.A, ADDRESS))
+
+
+def own_entries(cluster: Cluster) -> set[Entry]:
+    return set(run(read_ownership(cluster.service.ownership, ME)).state.get_entries(ME))
+
+
+def share_with_other_owner(cluster: Cluster) -> None:
+    run(Publisher(cluster.service.ownership, OTHER).add([entry(OTHER)]))
+
+
+def test_entry_is_added_with_its_record_and_removed_after_it() -> None:
+    cluster = published(a(), ownership=TRACKED)
+    assert own_entries(cluster) == {entry(ME)}
+    cluster.declare(a("www", OTHER_ADDRESS, deleting=True))
+    cluster.reconcile()
+    assert (cluster.names, own_entries(cluster)) == ([], {entry(ME)})
+    cluster.settle()
+    assert (cluster.entry(), own_entries(cluster)) == (None, set())
+
+
+def test_record_is_not_created_without_its_entry() -> None:
+    cluster = published(ownership=TRACKED)
+    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
+    cluster.apply(a())
+    assert cluster.names == []
+
+
+def test_own_records_are_recovered_after_the_status_is_lost() -> None:
+    cluster = published(a(), ownership=TRACKED)
+    cluster.manifest["status"]["recordSets"] = []
+    cluster.restart()
+    cluster.apply(a(deleting=True))
+    assert cluster.names == []
+
+
+def test_unlisted_records_are_not_abandoned_while_ownership_is_unreadable() -> None:
+    cluster = published(ownership=TRACKED)
+    cluster.service.records.append(Record("unlisted"))
+    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
+    cluster.apply(a(deleting=True))
+    assert cluster.entry() is not None
+    assert ("www", RETAINED) not in cluster.events
+
+
+def test_terminating_zone_keeps_the_records_that_a_successor_took_over() -> None:
+    successor = a("successor", name="www")
+    cluster = published(a(), ownership=TRACKED)
+    cluster.declare(a(deleting=True), successor)
+    cluster.reconcile()
+    cluster.delete_zone()
+    cluster.settle()
+    assert (cluster.names, cluster.has_finalizer) == (["www"], False)
+
+
+def test_shared_record_is_not_deleted_and_is_checked_again_before_the_resync() -> None:
+    cluster = published(a(), ownership=TRACKED)
+    share_with_other_owner(cluster)
+    cluster.declare(a(deleting=True))
+    assert cluster.reconcile() == Intervals().rejection_retry_s
+    assert (cluster.names, cluster.condition().reason) == (["www"], Reason.PROVIDER_CONFLICT)
+
+
+def test_healthy_zone_waits_for_its_resync() -> None:
+    delay_s = published(ownership=TRACKED).reconcile(2 * Intervals().resync_s)
+    assert delay_s is not None
+    assert delay_s >= Intervals().resync_s
+
+
+def test_zone_with_another_owner_is_not_deleted() -> None:
+    cluster = published(ownership=TRACKED, zoneDeletionPolicy="Delete")
+    share_with_other_owner(cluster)
+    cluster.delete_zone()
+    cluster.settle()
+    assert ("delete_zone" in cluster.service.calls, cluster.has_finalizer) == (False, True)
+
+
+def test_record_set_cannot_write_at_a_reserved_name() -> None:
+    cluster = published(ownership=TRACKED)
+    cluster.apply(item("forged", name=f"{MARKER_LABEL}.www", type="TXT", txt={"values": ["forged"]}), a())
+    assert (cluster.names, cluster.condition("forged").message) == (["www"], RESERVED_NAME.message)
+
+
+def test_snapshot_is_split_without_an_entry_change() -> None:
+    cluster = published(ownership=TRACKED)
+    run(write_standard_snapshot(cluster.service.ownership, ME, mail_entry(ME, DOMAIN), entry(ME)))
+    cluster.apply(a())
+    assert not run(read_ownership(cluster.service.ownership, ME)).state.needs_split(ME)
+
+
+def test_idle_zone_costs_no_ownership_requests() -> None:
+    backend = FakeBackend()
+    tracker = OwnershipTracker(backend, ME, CODEC, Listing([]))
+    invalid = [plan(a(ttl=None))]
+    assert run(tracker.publish(run(tracker.review(invalid, lambda _: invalid, ())))) == invalid
+    assert backend.content.calls == 0
+
+
+def test_listing_yields_only_txt_records_at_manifest_names() -> None:
+    name = owner_state_name(DOMAIN, ME)
+    records = [Record("1", "manifest", name, "TXT"), Record("2", ADDRESS, name), Record("3", "text", WWW, "TXT")]
+    listed = _ListedRecords(FakeBackend(), CODEC, Listing(records))
+    assert run(listed.list_states([ME])) == [TxtRecord(name, b"manifest")]

@@ -1,0 +1,148 @@
+"""Tests for the conditions, Events and saved state that a sync of the records produces."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from controllers.api.condition import Reason
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED
+from controllers.providers.shared.lifecycle.model import BatchSize
+from controllers.providers.shared.lifecycle.protocol import Intervals
+from controllers.providers.shared.lifecycle.record_set import SENDING
+from tests.controllers.providers.shared.lifecycle.fake import (
+    ADDRESS,
+    INVALID,
+    OTHER_ADDRESS,
+    LostResponseError,
+    Record,
+    a,
+    cname,
+)
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
+
+PAST_RESYNC_S = 2 * Intervals().resync_s
+
+
+def record_events(cluster: Cluster) -> list[tuple[str, str]]:
+    return [event for event in cluster.events if event[1] in (ADOPTED, RETAINED)]
+
+
+def with_foreign_record() -> Cluster:
+    cluster = published()
+    cluster.service.records.append(Record("foreign"))
+    return cluster
+
+
+def test_records_from_a_lost_response_are_owned_after_a_restart() -> None:
+    cluster = published()
+    cluster.service.failures["apply"] = LostResponseError("Timed out.")
+    cluster.declare(a())
+    cluster.reconcile()
+    assert cluster.names == ["www"]
+    cluster.restart()
+    cluster.apply(a(deleting=True))
+    assert cluster.names == []
+
+
+def test_change_that_was_not_sent_claims_no_records() -> None:
+    cluster = Cluster()
+    cluster.service.limits = replace(cluster.service.limits, target=BatchSize(1), batches_per_sync=2)
+    cluster.service.failures["apply"] = LostResponseError("Timed out.")
+    cluster.declare(a("first"), a())
+    cluster.reconcile()
+    cluster.service.records.append(Record("foreign"))
+    cluster.apply(a("first", deleting=True), a(deleting=True))
+    assert cluster.service.records == [Record("foreign")]
+
+
+def test_rejected_change_is_retried_with_backoff_and_keeps_its_reason() -> None:
+    cluster = published()
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(a())
+    cluster.writes.clear()
+    assert cluster.reconcile(Intervals().rejection_retry_s) == 2 * Intervals().rejection_retry_s
+    assert cluster.service.batches == [["www"], ["www"]]
+    assert {cluster.condition(unit=each).message for each in cluster.writes} == {INVALID.message}
+
+
+def test_missing_records_are_not_programmed_while_they_are_recreated() -> None:
+    cluster = published(a())
+    cluster.service.records.clear()
+    cluster.writes.clear()
+    cluster.reconcile(PAST_RESYNC_S)
+    assert cluster.condition(unit=cluster.writes[0]).message == SENDING.message
+
+
+def test_outage_keeps_only_unchanged_record_sets_programmed() -> None:
+    cluster = published(a(), a("edited"), a("deleted"))
+    cluster.declare(a(), a("edited", OTHER_ADDRESS, observed_generation=2), a("deleted", deleting=True), a("new"))
+    for _ in range(2):
+        cluster.service.failures["list_records"] = ProviderError("The service is unavailable.")
+        cluster.reconcile(PAST_RESYNC_S)
+    assert cluster.condition().reason == Reason.PROGRAMMED
+    assert {cluster.condition(each).reason for each in ("edited", "deleted", "new")} == {Reason.PROVIDER_UNAVAILABLE}
+
+
+def test_record_set_without_records_is_deleted_during_an_outage() -> None:
+    cluster = with_foreign_record()
+    cluster.apply(a())
+    cluster.service.failures["list_records"] = ProviderError("The service is unavailable.")
+    cluster.declare(a(deleting=True))
+    cluster.reconcile()
+    assert cluster.entry() is None
+
+
+def test_invalid_record_set_keeps_its_records_and_can_be_deleted() -> None:
+    cluster = published(a())
+    cluster.apply(a(ttl=None))
+    assert (cluster.names, "ttl: is required" in cluster.condition().message) == (["www"], True)
+    cluster.apply(a(ttl=None, deleting=True))
+    assert (cluster.names, cluster.entry()) == ([], None)
+
+
+def test_adoption_is_announced_once() -> None:
+    cluster = with_foreign_record()
+    cluster.apply(a(adoption={}))
+    cluster.reconcile(PAST_RESYNC_S)
+    assert record_events(cluster) == [("www", ADOPTED)]
+
+
+def test_adoption_whose_update_is_rejected_owns_nothing() -> None:
+    cluster = with_foreign_record()
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(a("www", ADDRESS, OTHER_ADDRESS, adoption={"may_update": True}))
+    assert record_events(cluster) == []
+    cluster.service.rejections = {}
+    cluster.apply(a("www", ADDRESS, OTHER_ADDRESS, adoption={"may_update": True}, deleting=True))
+    assert cluster.service.records == [Record("foreign")]
+
+
+@pytest.mark.parametrize(("has_successor", "expected"), [(False, [("www", RETAINED)]), (True, [])])
+def test_foreign_records_are_announced_as_retained_unless_a_record_set_still_wants_them(
+    has_successor: bool, expected: list[tuple[str, str]]
+) -> None:
+    cluster = with_foreign_record()
+    cluster.declare(a(deleting=True), *([a("successor", name="www")] if has_successor else []))
+    cluster.reconcile()
+    assert record_events(cluster) == expected
+
+
+def test_deleted_records_are_not_announced_as_retained() -> None:
+    cluster = published(a())
+    cluster.apply(a(deleting=True))
+    assert (cluster.names, record_events(cluster)) == ([], [])
+
+
+def test_retain_policy_keeps_deleted_records_and_still_creates_others() -> None:
+    cluster = published(a(), recordDeletionPolicy="Retain")
+    cluster.apply(a(deleting=True), a("new"))
+    assert (cluster.names, cluster.entry(), record_events(cluster)) == (["new", "www"], None, [("www", RETAINED)])
+
+
+def test_retain_policy_still_replaces_records() -> None:
+    cluster = published(a(), recordDeletionPolicy="Retain")
+    cluster.apply(a(deleting=True), cname("new", name="www"))
+    assert [record.type for record in cluster.service.records] == ["CNAME"]
