@@ -133,7 +133,7 @@ class FakeService(Backend):
     Attributes:
         rejections: The error for any batch that changes a RecordSet, by its name.
         failures: The error that the next call of a method raises. A LostResponseError is raised after it takes effect.
-        change_id: Returned for the creation or deletion of the zone. It is pending until it is reset.
+        change_id: Returned for each change of the zone or its records. It is pending until it is reset.
         batches: The RecordSet names of each call of `apply`.
     """
 
@@ -195,7 +195,7 @@ class FakeService(Backend):
             raise OVER_QUOTA
         created_ids = {change.item.key: self._apply_change(change) for change in changes}
         self._end("apply")
-        return Receipt(created_ids, is_proof=True)
+        return Receipt(created_ids, self.change_id, is_proof=True)
 
     def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> FakeBackend:
         return self.ownership

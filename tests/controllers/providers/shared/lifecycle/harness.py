@@ -51,11 +51,11 @@ def metadata(name: str, **more: Any) -> dict[str, Any]:
     return {"namespace": KEY.namespace, "name": name, "uid": name, "generation": 1, "resourceVersion": "1", **more}
 
 
-def zone_class(identity_name: str = "pen", **parameters: Any) -> ZoneClass:
+def zone_class(identity_name: str | None = "pen", **parameters: Any) -> ZoneClass:
     spec = {
         "provider": BINDING.provider.dump(),
         "controllerName": BINDING.controller_name,
-        "identityRef": {"name": identity_name},
+        "identityRef": {"name": identity_name} if identity_name is not None else None,
         "parameters": parameters,
     }
     return parse_zone_class({"metadata": metadata("class"), "spec": spec})

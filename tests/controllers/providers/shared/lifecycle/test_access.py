@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from typing import Any
+
 import pytest
 
 from controllers.api.condition import ConditionResult, Reason
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING
 from controllers.providers.shared.lifecycle.access import SECRET_NOT_FOUND, check_zone_class
 from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.store import SAVED_CLASS_KEY, read_saved_class
+from controllers.providers.shared.lifecycle.zone import PAUSED
 from tests.controllers.providers.shared.lifecycle.fake import OTHER_ADDRESS, a, cname
 from tests.controllers.providers.shared.lifecycle.harness import CREATED, Cluster, identity, published, zone_class
 
@@ -108,3 +113,77 @@ def test_zone_deletion_waits_for_the_conversion_of_its_class() -> None:
     cluster.converted = None
     cluster.settle()
     assert (cluster.has_finalizer, cluster.service.zone) == (False, None)
+
+
+def test_saved_policy_deletes_the_zone_of_a_deleted_class() -> None:
+    cluster = published(zoneDeletionPolicy="Delete")
+    cluster.zone_class = None
+    cluster.restart()
+    cluster.delete_zone()
+    cluster.reconcile()
+    assert (cluster.service.zone, cluster.has_finalizer) == (None, False)
+
+
+def test_policy_is_saved_before_the_zone_is_created() -> None:
+    writes = published().writes
+    first = next(each.status for each in writes if each.status.provider is not None)
+    assert read_saved_class(first) is not None
+
+
+@pytest.mark.parametrize("saved", [{}, {SAVED_CLASS_KEY: {"parameters": {"zoneDeletionPolicy": "Delete"}}}])
+def test_deleted_class_without_usable_saved_settings_deletes_nothing(saved: dict[str, object]) -> None:
+    cluster = published(a(), zoneDeletionPolicy="Delete")
+    cluster.manifest["status"]["zone"]["provider"]["state"] = saved
+    cluster.zone_class = None
+    cluster.restart()
+    assert "ZoneClass team/class does not exist. Recreate it." in blocked_deletion(cluster)
+    cluster.apply(a("unowned", deleting=True))
+    assert cluster.entry("unowned") is None
+    cluster.delete_zone()
+    cluster.reconcile()
+    assert (cluster.service.calls, cluster.has_finalizer) == ([], False)
+
+
+def test_provider_without_identities_deletes_with_saved_settings() -> None:
+    cluster = Cluster()
+    cluster.provider, cluster.zone_class = replace(cluster.provider, identities=None), zone_class(None)
+    cluster.restart()
+    cluster.apply(a())
+    assert cluster.names == ["www"]
+    cluster.zone_class = None
+    cluster.apply(a(deleting=True))
+    assert cluster.names == []
+
+
+def test_edited_identity_is_not_used_until_it_is_checked() -> None:
+    cluster = published(a())
+    cluster.identities["pen"] = identity(generation=2)
+    assert "Pen team/pen is not ready" in blocked_deletion(cluster)
+
+
+def test_record_set_without_records_is_deleted_without_credentials() -> None:
+    cluster = published()
+    cluster.identities["pen"] = identity(SECRET_NOT_FOUND)
+    cluster.apply(a(deleting=True))
+    assert cluster.entry() is None
+
+
+@pytest.mark.parametrize(
+    ("fields", "parameters"),
+    [({"adoption": {"ids": ("1",)}}, {}), ({}, {"ownership": {"mode": "Snapshot", "ownerID": "me"}})],
+)
+def test_deletion_waits_for_credentials_if_records_can_be_owned_without_a_status(
+    fields: dict[str, Any], parameters: dict[str, Any]
+) -> None:
+    cluster = published(**parameters)
+    cluster.identities["pen"] = identity(SECRET_NOT_FOUND)
+    cluster.apply(a(deleting=True, **fields))
+    assert cluster.condition().reason == Reason.PROVIDER_IDENTITY_NOT_READY
+
+
+def test_zone_and_new_record_sets_stay_paused_while_a_deletion_proceeds() -> None:
+    cluster = published(a())
+    cluster.zone_class = None
+    cluster.declare(a(deleting=True), a("new"))
+    cluster.reconcile()
+    assert (cluster.zone_condition.message, cluster.condition("new").message) == (PAUSED.message, PAUSED.message)

@@ -132,3 +132,7 @@ def test_failed_request_ends_the_submission_and_keeps_its_progress() -> None:
     submission = send(service, select(map(creation, "abc"), records=1))
     assert (names_of(submission.accepted), names_of(submission.interrupted)) == ({"a"}, {"b"})
     assert (submission.failure, submission.rejected, service.batches) == (outage, {}, [["a"], ["b"]])
+
+
+def test_batches_are_limited_by_characters_too() -> None:
+    assert names(select(creation(claim, characters=50) for claim in "abc")) == [["a", "b"], ["c"]]

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
+import pytest
+
 from controllers.api.condition import Reason
 from controllers.providers.shared.lifecycle.events import RETAINED
 from controllers.providers.shared.lifecycle.model import Listing
@@ -10,6 +14,7 @@ from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.shared.ownership import RESERVED_NAME
 from ownership.backends.protocol import TxtRecord
 from ownership.entry import Entry, build_entry
+from ownership.errors import UnavailableError
 from ownership.member import Member, MemberType
 from ownership.naming import MARKER_LABEL, OwnerID, owner_state_name
 from ownership.publish import Publisher
@@ -19,12 +24,13 @@ from tests.controllers.providers.shared.lifecycle.fake import (
     CODEC,
     DOMAIN,
     OTHER_ADDRESS,
+    TARGET,
     Record,
     a,
     item,
     plan,
 )
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, run, zone_class
 from tests.ownership.contract import mail_entry, write_standard_snapshot
 from tests.ownership.fake_zone import CallOutcome, FakeBackend
 from zonemodel.name import Fqdn
@@ -138,3 +144,50 @@ def test_listing_yields_only_txt_records_at_manifest_names() -> None:
     records = [Record("1", "manifest", name, "TXT"), Record("2", ADDRESS, name), Record("3", "text", WWW, "TXT")]
     listed = _ListedRecords(FakeBackend(), CODEC, Listing(records))
     assert run(listed.list_states([ME])) == [TxtRecord(name, b"manifest")]
+
+
+def test_unreadable_ownership_blocks_everything_that_depends_on_it() -> None:
+    cluster = published(a(), a("absent"), a("idle"), ownership=TRACKED)
+    cluster.service.records = [each for each in cluster.service.records if not each.name.startswith("absent")]
+    cluster.service.records.append(Record("foreign", name=f"taken.{DOMAIN}"))
+    cluster.service.ownership.outcome = lambda _: CallOutcome.UNSENT
+    cluster.apply(a(deleting=True), a("absent", deleting=True), a("taken"), a("idle"))
+    cluster.reconcile(Intervals().outage_s)  # a shorter outage is not reported
+    assert {cluster.condition(each).reason for each in ("www", "absent", "taken")} == {Reason.PROVIDER_UNAVAILABLE}
+    assert (cluster.condition("idle").reason, cluster.names) == (Reason.PROGRAMMED, ["idle", "taken", "www"])
+
+
+def test_failure_to_publish_blocks_only_the_changes_that_need_an_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = published(a(), ownership=TRACKED)
+    cluster.service.records.append(Record("foreign", name=f"adopted.{DOMAIN}"))
+    monkeypatch.setattr(cluster.service.ownership, "add_txt", AsyncMock(side_effect=UnavailableError("timed out")))
+    cluster.declare(a(deleting=True), a("new"), a("adopted", adoption={}))
+    cluster.reconcile()
+    assert (cluster.names, cluster.condition("adopted").reason) == (["adopted"], Reason.PROGRAMMED)
+
+
+def test_blocked_record_sets_publish_no_entries() -> None:
+    cluster = published(ownership=TRACKED)
+    cluster.service.records.append(Record("foreign", TARGET, type="CNAME"))
+    cluster.apply(a(), a("invalid", ttl=None))
+    assert own_entries(cluster) == set()
+
+
+def test_record_set_cannot_adopt_a_record_at_a_reserved_name() -> None:
+    cluster = published(ownership=TRACKED)
+    cluster.service.records.append(Record("foreign", name=f"{MARKER_LABEL}.{WWW}"))
+    cluster.apply(a(name=f"{MARKER_LABEL}.www", adoption={}))
+    assert cluster.condition().message == RESERVED_NAME.message
+
+
+def test_record_at_a_reserved_name_that_predates_tracking_can_be_deleted() -> None:
+    cluster = published(a(name=f"{MARKER_LABEL}.www"))
+    cluster.zone_class = zone_class(ownership=TRACKED)
+    cluster.apply(a(name=f"{MARKER_LABEL}.www", deleting=True))
+    assert (cluster.names, cluster.entry()) == ([], None)
+
+
+def test_invalid_record_set_at_a_reserved_name_keeps_its_own_error() -> None:
+    tracker = OwnershipTracker(FakeBackend(), ME, CODEC, Listing([]))
+    invalid = [plan(a(name=f"{MARKER_LABEL}.www", ttl=None))]
+    assert run(tracker.review(invalid, lambda _: invalid, ())) == invalid

@@ -181,3 +181,20 @@ def test_blocked_replacement_keeps_the_old_records() -> None:
 def test_replaced_record_set_does_not_delete_the_records_of_its_successor() -> None:
     old, new = plan_together([(a("old", name="www", deleting=True), owns("1")), (a(), owns("1"))], FIRST)
     assert (old.is_deleted, new.is_done) == (True, True)
+
+
+def test_replacement_creates_its_records_despite_an_adoption() -> None:
+    states = [(cname("old", name="www", deleting=True), owns("3")), (a(adoption={}), NO_RECORDS)]
+    assert change_of(plan_together(states, ALIAS)[1]).created == (ADDRESS,)
+
+
+def test_intent_without_times_owns_its_records_and_delays_no_deletion() -> None:
+    state = RecordSetState(ZONE.id, intent=Intent((ADDRESS,)))
+    assert plan(a(), Record("1", created=NOW), state=state).owned_ids == ("1",)
+    assert plan(a(deleting=True), state=state).is_deleted
+
+
+def test_listing_without_a_time_delays_no_deletion() -> None:
+    deleting = a(deleting=True)
+    planner = Planner(describe(CODEC), ZONE, DOMAIN, Listing([]))
+    assert planner.plan([deleting], {deleting.key: INTENDED})[0].is_deleted

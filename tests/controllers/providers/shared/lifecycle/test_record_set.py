@@ -11,7 +11,7 @@ from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED
 from controllers.providers.shared.lifecycle.model import BatchSize
 from controllers.providers.shared.lifecycle.protocol import Intervals
-from controllers.providers.shared.lifecycle.record_set import SENDING
+from controllers.providers.shared.lifecycle.record_set import DEFERRED, SENDING
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     INVALID,
@@ -146,3 +146,14 @@ def test_retain_policy_still_replaces_records() -> None:
     cluster = published(a(), recordDeletionPolicy="Retain")
     cluster.apply(a(deleting=True), cname("new", name="www"))
     assert [record.type for record in cluster.service.records] == ["CNAME"]
+
+
+def test_changes_wait_until_earlier_ones_have_propagated() -> None:
+    cluster = published()
+    cluster.service.change_id = "pending"
+    cluster.apply(a())
+    cluster.apply(a(), a("next"))
+    assert (cluster.names, cluster.condition("next").message) == (["www"], DEFERRED.message)
+    cluster.service.change_id = None
+    cluster.settle()
+    assert cluster.names == ["next", "www"]

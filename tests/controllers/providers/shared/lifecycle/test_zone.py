@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.condition import Reason
+from controllers.api.condition import Reason, condition_false
 from controllers.api.group import RECONCILE_REQUEST, WRITE_IN_PROGRESS
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import RETAINED
 from controllers.providers.shared.lifecycle.protocol import Intervals
 from tests.controllers.providers.shared.lifecycle.fake import LostResponseError, a
-from tests.controllers.providers.shared.lifecycle.harness import Cluster, published
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, published, zone_class
 from tests.controllers.providers.shared.planning import ZONE
 
 PAST_RESYNC_S = 2 * Intervals().resync_s
@@ -148,3 +148,45 @@ def test_cached_zone_is_read_again_on_request_and_at_a_resync() -> None:
     assert cluster.service.calls.count("get_zone") == 1
     cluster.reconcile(PAST_RESYNC_S)
     assert cluster.service.calls.count("get_zone") == 2
+
+
+def test_adopted_zone_follows_the_deletion_policy() -> None:
+    cluster = Cluster(zoneDeletionPolicy="Delete")
+    cluster.service.zone = ZONE
+    cluster.adopt(ZONE.id)
+    cluster.settle()
+    cluster.delete_zone()
+    cluster.reconcile()
+    assert (cluster.service.calls.count("delete_zone"), cluster.has_finalizer) == (1, False)
+
+
+def test_zone_from_a_lost_response_is_kept_after_creation_is_denied() -> None:
+    cluster = Cluster()
+    cluster.service.failures["create_zone"] = LostResponseError("Timed out.")
+    cluster.reconcile()
+    cluster.zone_class = zone_class(zoneCreationPolicy="Deny")
+    cluster.settle()
+    assert cluster.zone_condition.reason == Reason.PROGRAMMED
+
+
+def test_token_of_a_lost_response_survives_a_refused_retry() -> None:
+    cluster = Cluster()
+    cluster.service.failures["create_zone"] = LostResponseError("Timed out.")
+    cluster.reconcile()
+    late_zone, cluster.service.zone = cluster.service.zone, None
+    cluster.service.failures["create_zone"] = ProviderError("Refused.")
+    cluster.reconcile(PAST_RESYNC_S)
+    cluster.service.zone = late_zone
+    cluster.reconcile(PAST_RESYNC_S)
+    assert (cluster.zone_condition.reason, cluster.service.zone) == (Reason.PROGRAMMED, late_zone)
+
+
+def test_unusable_zone_is_neither_changed_nor_cached() -> None:
+    cluster = published(caches_zone=True)
+    cluster.service.zone = replace(ZONE, unusable=condition_false(Reason.PROVIDER_CONFLICT, "The zone is locked."))
+    assert cluster.reconcile(PAST_RESYNC_S) == Intervals().rejection_retry_s
+    cluster.apply(a())
+    assert cluster.names == []
+    cluster.service.zone = ZONE
+    cluster.reconcile(Intervals().rejection_retry_s)
+    assert cluster.names == ["www"]
