@@ -201,8 +201,8 @@ class Harness:
                 idle = all(each.idle and min(each._due.values(), default=soon) >= soon for each in self._queues)
                 idle_polls = idle_polls + 1 if idle else 0
 
-    def _new_queue(self, *args: Any) -> WorkQueue[Any]:
-        self._queues.append(WorkQueue(*args))
+    def _new_queue(self, *args: Any, **options: Any) -> WorkQueue[Any]:
+        self._queues.append(WorkQueue(*args, **options))
         return self._queues[-1]
 
     async def _start(self, stack: AsyncExitStack, folder: Path) -> None:

@@ -377,7 +377,9 @@ async def _handle_review(
     """Call `respond` and turn a failed lookup into a retryable denial."""
     request = parse_request(review)
     if problem := _find_unreadable(request):
-        return forbid(request, f"{request.kind} {request.name} cannot be stored: {problem}.")
+        message = f"{request.kind} {request.name} cannot be stored: {problem}."
+        details = {"name": request.name, "group": request.group, "kind": request.kind}
+        return _build_denial(request.uid, 422, "Invalid", message, details)
     try:
         return await respond(request)
     except LookupUnavailableError as error:

@@ -65,8 +65,8 @@ async def test_exceeding_limit_rejects_all_withdrawals_but_keeps_their_entries(
         await env.wait_for_condition(RECORD_WITHDRAWALS, "c000", "False", "NotAccepted", "Ready")
         message = (await env.condition(RECORD_WITHDRAWALS, "one-more", "Accepted"))["message"]
         assert (
-            message
-            == f"The Zone has {limit + 1} RecordWithdrawals, but the limit is {limit}. Delete some to resume verification."
+            message == f"The Zone has {limit + 1} RecordWithdrawals, but the limit is {limit}. "
+            f"Namespace default has the most ({limit + 1}). Delete some to resume verification."
         )
 
         await env.delete(RECORD_WITHDRAWALS, "c003")

@@ -135,7 +135,7 @@ def test_previous_snapshot_is_needed_only_when_updates_are_blocked(
         (item("www", "1.2.3"), "a: Expected 4 octets in '1.2.3'"),
         (item("w" * 64), "a: "),
         (
-            item("www", type="TYPE300", a=None, rdata=["\\# 1" + " " * 600_000 + "00"]),
+            item("www", type="TYPE300", a=None, rdata=["\\# 1" + "\t" * 300_000 + "00"]),
             "rdata: must fit in 524288 bytes",
         ),
         (item(".".join(["w" * 62] * 4)), "octets in wire format"),

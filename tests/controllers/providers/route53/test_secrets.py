@@ -111,7 +111,7 @@ async def test_secrets_do_not_leak_to_objects_events_or_logs(env: Harness, log: 
     objects, messages = await objects_and_messages(env)
     logged = "\n".join(log)
     assert messages
-    assert "Route 53 request failed" in logged, "logs must be captured"
+    assert "Provider request failed" in logged, "logs must be captured"
     private = [*identities.secrets, EXTERNAL_ID]
     assert len(identities.secrets) > 4, "roles must have been assumed"
     for secret in identities.secrets:
