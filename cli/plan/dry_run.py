@@ -10,12 +10,13 @@ import copy
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from cli.api.connection import format_api_error
 from cli.objects.apply import FIELD_MANAGER, ApplyOptions, format_object_name
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.meta import ApiObject
 from controllers.api.provider import Provider, parse_provider
 from controllers.api.record_set import parse_record_set
 from controllers.api.record_withdrawal import (
@@ -271,10 +272,14 @@ class DryRun:
 
     def _parse(self, ref: ResourceRef, key: ObjectKey, obj: Manifest) -> bool:
         try:
-            self._parsed.by_resource[ref][key] = PARSERS[ref](obj)
+            parsed = PARSERS[ref](obj)
         except ValueError as error:
             self.unreadable.append((ref, f"cannot parse {ref.kind} {key}: {' '.join(str(error).split())}"))
             return False
+        if isinstance(parsed, ApiObject):
+            # Controllers ignore the annotations of other tools, but a plan shows changes to them.
+            parsed = replace(parsed, meta=ObjectMeta.parse(obj, all_annotations=True))
+        self._parsed.by_resource[ref][key] = parsed
         return True
 
 
