@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Final
 
 from cli.api.connection import CommandError
-from controllers.api.identities import IDENTITY_SECRET_REFS
 from kube.client import Client
 from kube.discovery import ApiResource, Discovery
 
@@ -24,9 +23,8 @@ COMPLETION_TYPES: Final = (
     "recordwithdrawalwaivers",
     "updatekeys",
     "endpointrecordsets",
-    *(ref.plural for ref in IDENTITY_SECRET_REFS),
 )
-"""Resource types offered by shell completion."""
+"""Resource types offered by shell completion, in addition to the providers' identities."""
 
 
 class ResourceMapper:
@@ -118,4 +116,7 @@ def _format_resource(kind: ApiResource) -> str:
 
 def complete_resource_type(incomplete: str) -> list[str]:
     """Complete a resource type from a static list, which avoids an API request."""
-    return [each for each in COMPLETION_TYPES if each.startswith(incomplete)]
+    from controllers.api.identities import IDENTITY_SECRET_REFS  # Only completion pays for this import.
+
+    types = (*COMPLETION_TYPES, *(ref.plural for ref in IDENTITY_SECRET_REFS))
+    return [each for each in types if each.startswith(incomplete)]
