@@ -40,23 +40,29 @@ class _EscapingStream(io.TextIOBase):
     """A text stream that escapes what it passes on. It has no `buffer`, through which a caller could bypass it."""
 
     def __init__(self, stream: TextIO) -> None:
-        self._stream = stream
+        self.stream = stream
 
     def write(self, text: str) -> int:
-        self._stream.write(escape_text(text))
+        self.stream.write(escape_text(text))
         return len(text)
 
     def flush(self) -> None:
-        self._stream.flush()
+        self.stream.flush()
 
     def close(self) -> None:
         """Leave the underlying stream open."""
 
     def isatty(self) -> bool:
-        return self._stream.isatty()
+        return self.stream.isatty()
 
     def fileno(self) -> int:
-        return self._stream.fileno()
+        return self.stream.fileno()
+
+
+def unescaped_stderr() -> TextIO:
+    """Return standard error without escaping. Use this only for the CLI's own text, such as a progress bar."""
+    stream: object = sys.stderr
+    return stream.stream if isinstance(stream, _EscapingStream) else sys.stderr
 
 
 @contextmanager

@@ -16,7 +16,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemaini
 from rich.progress import Progress as Bar
 
 from cli.flags import OutputFormat, print_data
-from cli.output import escape_line
+from cli.output import escape_line, unescaped_stderr
 from cli.table import TableWriter
 from kube.text import pluralize
 from ownership.entry import Entry
@@ -314,7 +314,7 @@ def show_progress() -> Iterator[ProgressCallback]:
         yield _line_progress()
         return
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
-    terminal = Console(file=sys.__stderr__)  # The bar moves the cursor, which sys.stderr would escape.
+    terminal = Console(file=unescaped_stderr())  # The bar moves the cursor, which sys.stderr would escape.
     with Bar(*columns, console=terminal, transient=True, redirect_stdout=False, redirect_stderr=False) as bar:
         tasks = {}
 
