@@ -155,14 +155,14 @@ def test_zone_with_unreadable_records_is_kept(cli: Cli, served_zone: str, monkey
     cli.ok("apply", "-f", "-", stdin=to_yaml(manifest("Zone", "zone", zone["spec"] | {"allowedRecordSets": [grant]})))
     cli.ok("wait", "zone/zone")
     tenant, record = cli.in_namespace("default"), (f"www.{served_zone}", "A", "192.0.2.5")
-    send, readable = Client._send, "default"
+    send, readable = Client._request, "default"
 
     async def authorize(client: Client, method: str, path: str, *args: Any, **kwargs: Any) -> Any:
         if f"/namespaces/{readable}/" not in path:
             raise Forbidden("denied by RBAC", code=403)
         return await send(client, method, path, *args, **kwargs)
 
-    monkeypatch.setattr(Client, "_send", authorize)
+    monkeypatch.setattr(Client, "_request", authorize)
     tenant.ok("record", "add", *record, f"--zone={cli.namespace}/zone")
     readable = str(cli.namespace)
     assert "managed by namespace default" in cli.fails("zone", "delete", served_zone, "--with-records", "--force")
@@ -174,7 +174,7 @@ def test_zone_with_unreadable_records_is_kept(cli: Cli, served_zone: str, monkey
 def test_failed_lookup_of_a_shared_zone_does_not_affect_own_zones(
     cli: Cli, served_zone: str, monkeypatch: pytest.MonkeyPatch, error: KubeError
 ) -> None:
-    shared, send = record_set("shared"), Client._send
+    shared, send = record_set("shared"), Client._request
     shared["spec"]["zoneRef"]["namespace"] = "platform"
     cli.ok("apply", "-f", "-", stdin=to_yaml(record_set("www"), shared))
 
@@ -184,7 +184,7 @@ def test_failed_lookup_of_a_shared_zone_does_not_affect_own_zones(
         return await send(client, method, path, *args, **kwargs)
 
     with monkeypatch.context() as patch:
-        patch.setattr(Client, "_send", authorize)
+        patch.setattr(Client, "_request", authorize)
         patch.setattr(Client, "create", AsyncMock(side_effect=error))
         result = cli.run("record", "list", served_zone)
     cli.ok("delete", "recordset/shared")

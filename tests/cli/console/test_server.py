@@ -107,14 +107,14 @@ async def test_namespace_permissions_apply(
     up: Up, namespace: str, served_zone: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with connect(up.kubeconfig) as client:
-        send, methods = client._send, {"GET", "POST"}
+        send, methods = client._request, {"GET", "POST"}
 
         async def authorize(method: str, path: str, *args: Any, **kwargs: Any) -> Any:
             if method not in methods or not re.search(f"/namespaces/{namespace}/(zones|recordsets)", path):
                 raise Forbidden("denied by RBAC", code=403)
             return await send(method, path, *args, **kwargs)
 
-        monkeypatch.setattr(client, "_send", authorize)
+        monkeypatch.setattr(client, "_request", authorize)
         cluster, zone = Cluster(Connection(client, namespace, "test"), None, "system"), f"/zones/{namespace}/zone"
         async with (
             AppServer(Console(cluster, "t", VIEWS).app) as server,
