@@ -27,7 +27,8 @@ def test_zone_deletion_reports_blocking_record_sets(cli: Cli, namespace: str, se
         message = process.stderr.read_until(f"{namespace}/www")
         assert "waiting (" in message
         assert "zone.dns.appthrust.io/zone: Programmed is False (ProviderChangePending)" in message
-        assert message.endswith(f"{namespace}/www; blocked by finalizer dns.appthrust.io/core")
+        assert f"{namespace}/www. To keep the zone, run `dns-api zone undelete {namespace}/zone`" in message
+        assert message.endswith("; blocked by finalizer dns.appthrust.io/core")
         cli.ok("delete", "rrset/www")
         assert process.wait() == 0
         assert process.stdout.read_all() == "zone.dns.appthrust.io/zone deleted"

@@ -109,21 +109,19 @@ async def test_zone_deletion_waits_for_records_in_other_namespaces(harness: Harn
     assert harness.rcode("www", "A") == "REFUSED"
 
 
-async def test_zone_namespace_deletion_does_not_wait_for_tenant_records(harness: Harness, team: Harness) -> None:
+async def test_zone_namespace_deletion_waits_for_tenant_records(harness: Harness, team: Harness) -> None:
     await harness.apply(zone_class())
     await harness.apply(open_zone(harness.domain, ".*", "A"))
     await label(team, team="web")
     await team.apply(elsewhere(WWW, harness))
     await team.until_programmed(RECORD_SETS, WWW.name)
     await harness.delete(NAMESPACES, harness.namespace)
-    await harness.until_deleted(NAMESPACES, harness.namespace)
-    assert harness.rcode("www", "A") == "REFUSED"
-    await team.until_condition(RECORD_SETS, WWW.name, "Accepted", "Unknown", "ZoneNotResolved")
-    obj = await team.find(RECORD_SETS, WWW.name)
-    assert obj is not None
-    assert condition(obj, "Programmed") is None
+    await harness.until_exists(ZONES, ZONE, lambda obj: team.namespace in str(condition(obj, "Programmed")))
+    harness.assert_answered([WWW])
     await team.delete(RECORD_SETS, WWW.name)
     await team.until_deleted(RECORD_SETS, WWW.name)
+    await harness.until_deleted(NAMESPACES, harness.namespace)
+    assert harness.rcode("www", "A") == "REFUSED"
 
 
 async def test_cross_namespace_class_requires_allowed_zones(harness: Harness, team: Harness) -> None:

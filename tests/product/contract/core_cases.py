@@ -209,6 +209,7 @@ async def namespace_not_allowed(harness: Harness) -> None:
 
 
 async def zone_unit_full(harness: Harness) -> None:
+    """Grow the only item of a part until it and the provider's state exceed the size limit of an object."""
     other = FakeProvider(harness)
     await other.install(
         version(recordSet={"supportedTypes": ["TXT"], "schemas": {"options": payload(blob={"type": "string"})}})
@@ -216,9 +217,9 @@ async def zone_unit_full(harness: Harness) -> None:
     await other.apply_class()
     await other.set_class_status()
     await other.apply_zone()
-    for owner, size in (("www", 1), ("second", 600_000)):
-        await other.apply_record_set(claim(owner, "TXT", "text"), options={"blob": "x" * size})
-    await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 2)
+    await other.apply_record_set(claim("www", "TXT", "text"), options={"blob": "x"})
+    await harness.until_exists(ZONE_UNITS, ZONE, lambda unit: len(unit["spec"].get("recordSets", ())) == 1)
+    await other.write_state({"blob": "x" * 600_000})
     await other.apply_record_set(claim("www", "TXT", "text"), options={"blob": "x" * 1_000_000})
 
 

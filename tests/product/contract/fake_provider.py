@@ -117,6 +117,10 @@ class FakeProvider:
         }
         await self._write(ZONE_UNITS, ZONE, reported)
 
+    async def write_state(self, state: Object) -> None:
+        """Write the provider's state for the entire zone to the ZoneUnit status."""
+        await self._write(ZONE_UNITS, ZONE, {"provider": {"state": state}})
+
     def _ref(self) -> Object:
         return {"name": self.name, "version": "v1"}
 
