@@ -222,7 +222,9 @@ class CloudflareDriver(CloudDriver):
         self._state = self._api.state
         self._account = self._state.add_account()
         self._state.add_token(cloudflare.TOKEN, self._account)
-        intervals = replace(cloudflare.INTERVALS, rejection_retry_s=600.0, retry_s=0.4, max_retry_s=600.0)
+        intervals = replace(
+            cloudflare.INTERVALS, rejection_retry_s=600.0, retry_s=0.4, max_retry_s=600.0, secret_poll_s=1.0
+        )
         return enable_cloudflare(
             CloudflareConfig(address=ApiEndpoint(self._api.url), intervals=intervals, rate_limit=cloudflare.RATE_LIMIT)
         )

@@ -18,11 +18,11 @@ import uvloop
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECONCILE_REQUEST
 from controllers.manager import Manager, ManagerConfig
+from controllers.runtime.controller import Controller
 from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
-from kube.workqueue import WorkQueue
 from standalone.up.config import SYSTEM_NAMESPACE
 from tests.conformance.drivers import DRIVERS, CloudDriver, Driver, NameServerDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare_world
@@ -54,7 +54,7 @@ class Harness:
         self.record_history = False
         self._run = runner.run
         self._runner = runner
-        self._queues: list[WorkQueue[Any]] = []
+        self._controllers: list[Controller[Any]] = []
         self._numbers = count()
 
     def new_domain(self) -> str:
@@ -197,13 +197,7 @@ class Harness:
         async with asyncio.timeout(60):
             while idle_polls < 6:
                 await asyncio.sleep(0.002 if idle_polls else 0.01)
-                soon = asyncio.get_running_loop().time() + IMMINENT_S
-                idle = all(each.idle and min(each._due.values(), default=soon) >= soon for each in self._queues)
-                idle_polls = idle_polls + 1 if idle else 0
-
-    def _new_queue(self, *args: Any, **options: Any) -> WorkQueue[Any]:
-        self._queues.append(WorkQueue(*args, **options))
-        return self._queues[-1]
+                idle_polls = idle_polls + 1 if all(map(_is_idle, self._controllers)) else 0
 
     async def _start(self, stack: AsyncExitStack, folder: Path) -> None:
         api = await stack.enter_async_context(preinstalled_api(folder))
@@ -223,7 +217,7 @@ class Harness:
             )
 
     async def _start_manager(self) -> None:
-        self._queues.clear()
+        self._controllers.clear()
         manager = Manager(
             self._client,
             ManagerConfig(
@@ -232,11 +226,19 @@ class Harness:
         )
         self._hooks = {hook.path: hook for hook in manager.admission.hooks()}
         self._manager = asyncio.create_task(manager.run())
-        await wait_until(lambda: self._queues, "the manager leads")
+        await wait_until(lambda: self._controllers, "the manager leads")
 
     async def _stop_manager(self) -> None:
         self._manager.cancel()
         await asyncio.gather(self._manager, return_exceptions=True)
+
+
+def _is_idle(controller: Controller[Any]) -> bool:
+    """Return whether a controller has no work now or within IMMINENT_S."""
+    polls_forever = controller.name == "cloudflare-identity"
+    soon = asyncio.get_running_loop().time() + IMMINENT_S
+    has_imminent_work = any(due < soon for due in controller.queue._due.values())
+    return controller.queue.idle and (polls_forever or not has_imminent_work)
 
 
 @contextmanager
@@ -247,7 +249,13 @@ def start_harness(folder: Path) -> Iterator[Harness]:
         asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner,
     ):
         harness, stack = Harness(runner), AsyncExitStack()
-        patch.setattr("controllers.runtime.controller.WorkQueue", harness._new_queue)
+        initialize = Controller.__init__
+
+        def record_controller(controller: Controller[Any], *arguments: Any, **options: Any) -> None:
+            initialize(controller, *arguments, **options)
+            harness._controllers.append(controller)
+
+        patch.setattr(Controller, "__init__", record_controller)
         try:
             runner.run(harness._start(stack, folder))
             harness.apply(*_platform(harness))

@@ -80,13 +80,13 @@ class Scenario:
 
     @contextmanager
     def gateway(self) -> Iterator[None]:
-        stack, queues = AsyncExitStack(), list(self.harness._queues)
+        stack, controllers = AsyncExitStack(), list(self.harness._controllers)
         self.run(stack.enter_async_context(run_gateway(self.harness._client, self.updater.port, self.direct.port)))
         try:
             yield
         finally:
             self.run(stack.aclose())
-            self.harness._queues[:] = queues  # The queue of a stopped gateway never becomes idle.
+            self.harness._controllers[:] = controllers  # The queue of a stopped gateway never becomes idle.
 
     def send(self, *lines: str) -> str:
         return self.run(self.updater.send(*lines))
