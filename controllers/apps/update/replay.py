@@ -135,7 +135,9 @@ class ReplayLog:
         self.version += 1
 
     def _keep_if_latest(self, signature: Signature) -> None:
-        self._latest = sorted({*self._latest, signature})[-PERSISTED_UPDATES:]
+        # The sort is stable, so signatures of the same second stay in the order of their arrival.
+        signatures = dict.fromkeys([*self._latest, signature])
+        self._latest = sorted(signatures, key=lambda each: each.signed_at)[-PERSISTED_UPDATES:]
 
 
 def _finished(failure: Failure | None) -> Result:
