@@ -101,7 +101,7 @@ async def run_check(name: str, check: Check) -> list[Finding]:
     findings: list[Finding] = []
     try:
         async for each in check():
-            findings.append(each)  # noqa: PERF401 - keeps the findings that precede an error
+            findings.append(each)  # Keep the findings that precede an error.
     except KubeError as error:
         findings.append(from_api_error(name, "the API", error))
     return findings
