@@ -55,8 +55,9 @@ providers:
       # Networks exempt from the limit. When empty: private networks, or only loopback if the Service may apply source NAT (type
       # LoadBalancer, or externalTrafficPolicy Cluster). Never include an address that internet traffic is translated to.
       rateLimitExempt: []
-      # How long a terminating server keeps answering while it is removed from the Service.
-      drainDelaySeconds: 5
+      # How long a terminating server keeps answering while it is removed from the Service. kube-proxy keeps sending known UDP
+      # flows to it until its readiness probe has failed, which takes up to four seconds.
+      drainDelaySeconds: 10
       service:
         type: ClusterIP
         annotations: {}

@@ -67,9 +67,12 @@ class Tenants:
         started = time.monotonic()
         self.victim.apply(self.domain.record("shop.apps", "A", address, namespace=self.victim_namespace))
         self.assign_address(self.service(self.victim_namespace, "web", "web.apps"), address)
+        written_s = time.monotonic() - started
         for owner in ("shop.apps", "web.apps"):
             self.site.wait_for_answer(f"{owner}.{self.domain.name}", [address], 12 * SERVED_WITHIN_S + limit_s)
-        assert time.monotonic() - started <= limit_s
+        served_s = time.monotonic() - started
+        print(f"written after {written_s:.1f} s, served after {served_s:.1f} s")
+        assert served_s <= limit_s, f"served after {served_s:.1f} s, of which the writes took {written_s:.1f} s"
 
 
 @pytest.fixture(scope="module")
@@ -168,23 +171,27 @@ def growing_records(tenants: Tenants) -> None:
     tenants.site.publish(*(tenants.hostile_record(owner, "TXT", "small") for owner in owners))
     for owner in owners:
         tenants.attacker.apply(large_text(tenants, owner))
-    confirm_blocked_change(tenants)
+    last = tenants.hostile_record(owners[-1], "TXT")
 
-
-def confirm_blocked_change(tenants: Tenants) -> None:
-    """Act as a Zone's owner who lets the attacker's edits through the change guard."""
-    zone = object_path(tenants.domain.zone)
-    last = tenants.hostile_record("growing-29", "TXT")
-
-    def is_through() -> bool:
-        if found := re.search(r"confirm-change: (\w+)", str(tenants.site.api.get(zone)["status"])):
-            tenants.site.api.patch(zone, {"metadata": {"annotations": {"dns.appthrust.io/confirm-change": found[1]}}})
+    def is_decided() -> bool:
         record = tenants.site.api.get(object_path(last))
         accepted = condition(record, "Accepted")
         is_current = accepted["observedGeneration"] == record["metadata"]["generation"]
         return bool(is_current and accepted["status"] != "Unknown")
 
-    wait_until(is_through, "the change guard to let the large records through", 120)
+    confirm_until(tenants, is_decided, "the large records")
+
+
+def confirm_until(tenants: Tenants, is_done: Callable[[], bool], what: str) -> None:
+    """Act as a Zone's owner who lets the attacker's changes through the change guard."""
+    zone = object_path(tenants.domain.zone)
+
+    def is_through() -> bool:
+        if found := re.search(r"confirm-change: (\w+)", str(tenants.site.api.get(zone)["status"])):
+            tenants.site.api.patch(zone, {"metadata": {"annotations": {"dns.appthrust.io/confirm-change": found[1]}}})
+        return is_done()
+
+    wait_until(is_through, f"the change guard to let {what} through", 120)
 
 
 def records_in_one_page(tenants: Tenants) -> None:
@@ -213,6 +220,9 @@ def test_tenant_cannot_trip_the_change_guard_for_others(tenants: Tenants) -> Non
     for each in records:
         tenants.attacker.delete(each)
     tenants.assert_victim_is_served()
+    # The guard would otherwise go on blocking the attacker's own changes, and the following attacks would do nothing.
+    paths = [object_path(each) for each in records]
+    confirm_until(tenants, lambda: not any(map(tenants.site.api.exists, paths)), "the deletions")
 
 
 def test_tenant_cannot_erase_the_history_of_others(tenants: Tenants) -> None:

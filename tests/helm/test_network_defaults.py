@@ -44,3 +44,13 @@ def test_the_grace_period_covers_the_drain_delay() -> None:
 
     assert "--drain-delay=60" in container(manifests, "manager")["args"]
     assert pod["terminationGracePeriodSeconds"] >= 60 + 15
+
+
+def test_a_terminating_server_answers_until_its_udp_flows_are_redirected() -> None:
+    """kube-proxy clears the conntrack entries of a terminating pod only after the pod has stopped being ready."""
+    server = container(render("providers.hosted.enabled=true"), "server")
+    probe = server["readinessProbe"]
+    unready_after_s = probe["periodSeconds"] * probe["failureThreshold"]
+    (delay_s,) = (int(arg.partition("=")[2]) for arg in server["args"] if arg.startswith("--drain-delay="))
+
+    assert delay_s >= unready_after_s + 5

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from datetime import datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -537,6 +538,29 @@ async def test_zone_that_was_never_decoded_is_not_treated_as_deleted(
     assert [(await harness.client.list(ref)).items for ref in refs] == before
     assert restarted.recorder.reported == []
     assert delays_s == [REJECTED_RETRY_S] * 2
+
+
+@pytest.mark.parametrize("parser", ["parse_record_set", "parse_zone_class", "parse_provider", "ObjectMeta"])
+async def test_records_stay_if_an_input_was_never_decoded(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch, parser: str
+) -> None:
+    await create_text_zone(harness, 1)
+    before = [unit["spec"] for unit in (await harness.client.list(ZONE_UNITS)).items]
+
+    def reject(_: object) -> None:
+        raise ValueError("written by a newer version")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(f"{__name__}.{parser}", SimpleNamespace(parse=reject) if parser == "ObjectMeta" else reject)
+        restarted = Harness(harness.client)
+    async with asyncio.TaskGroup() as tasks:
+        await restarted.start_informers(tasks)
+        restarted.stop_informers()
+    assert any(informer.undecodable for informer in restarted.informers)
+
+    await restarted.reconcile_at(0)
+
+    assert [unit["spec"] for unit in (await harness.client.list(ZONE_UNITS)).items] == before
 
 
 async def test_deletion_that_waits_for_a_replacement_zone_is_polled(harness: Harness) -> None:
