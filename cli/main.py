@@ -21,6 +21,7 @@ import typer
 
 from cli.flags import RootGroup
 from cli.run.process import GC_THRESHOLDS
+from cli.startup import QUICK_COMMANDS, prepare_quick_command
 from zonemodel.extras import exit_on_missing_extra
 
 COMMANDS: Final = {
@@ -117,6 +118,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     command_name = next((arg for arg in args or _completion_args() if not arg.startswith("-")), "")
     try:
         with exit_on_missing_extra(f"dns-api {command_name}", COMMAND_EXTRAS.get(command_name)):
+            if arguments is None and command_name in QUICK_COMMANDS:
+                prepare_quick_command(command_name)
             build_app(command_name)(args, prog_name="dns-api")
     except KeyboardInterrupt:  # The command has not installed its own signal handlers.
         raise SystemExit(EXIT_INTERRUPTED) from None

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any
 
-from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import IMMUTABLE_MESSAGE, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.provider import ProviderSpec
 from controllers.api.record_set import RecordSetSpec, RecordSetStatus
 from controllers.api.record_withdrawal import (
@@ -239,9 +239,6 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
             # kstatus treats an object without status as healthy, and one with an old generation as in progress.
             properties["status"]["default"] = {"observedGeneration": 0}
     return {"type": "object", "description": kind.description, "required": ["spec"], "properties": properties}
-
-
-IMMUTABLE_MESSAGE: Final = "is immutable; to change it, create a new object and delete this one"
 
 
 def _make_immutable(schema: dict[str, Any], path: list[str]) -> None:

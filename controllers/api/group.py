@@ -50,6 +50,8 @@ MOVE_TO: Final = f"{GROUP}/move-to"
 UNDELETE: Final = f"{GROUP}/undelete"
 """Set to a terminating Zone's UID, it releases the Zone without deleting its records, so that it can be re-created."""
 
+IMMUTABLE_MESSAGE: Final = "is immutable; to change it, create a new object and delete this one"
+
 DNSSEC_LABEL: Final = f"{GROUP}/dnssec"
 """Marks the Secrets that hold DNSSEC keys, and generated DS RecordSets."""
 DNSSEC_NAMESPACE: Final = "dns-api-keys"

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from controllers.api.condition import MAX_MESSAGE_CHARS
-from controllers.api.crd import IMMUTABLE_MESSAGE
+from controllers.api.group import IMMUTABLE_MESSAGE
 from zonemodel.field import Field, FieldError, FieldErrorType, describe_value, require_object, require_string, truncate
 
 

@@ -15,7 +15,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import ADDRESS_SYNTAX, Address, ServerName, parse_server
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
-from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
+from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 
 DURATION_PATTERN: Final = r"^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$"

@@ -20,7 +20,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import Address
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
-from controllers.providers.shared.zoneclass_rules import forbid_identity_ref, invalid_parameters
+from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
 from zonemodel.name import NAME_PATTERN, Fqdn, OwnerName, relative_to, validate_domain_name, validate_host_name

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
@@ -21,13 +21,11 @@ from controllers.api.provider import Provider
 from controllers.api.zone_class import ZoneClass, ZoneClassStatus
 from controllers.core.providercontract.contract import storage_version
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING, ConvertedClass
-from controllers.core.providercontract.field import format_errors
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext
 from controllers.providers.shared.reporter import replace_status
 from controllers.runtime.writes import PatchSequence
 from kube.objects import ObjectKey
-from zonemodel.field import FieldError
 
 P = TypeVar("P")
 
@@ -77,20 +75,6 @@ def zone_class_patches(context: ControllerContext, key: ObjectKey, rule: ZoneCla
         conditions=merge_conditions(zone_class.status.conditions, [desired], context.now_rfc3339()),
     )
     return [replace_status(ZONE_CLASSES, zone_class, status, context.recorder)]
-
-
-def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
-    """Return a False condition if `spec.identityRef` is set. For providers that have no identities."""
-    if zone_class.spec.identity_ref is None:
-        return None
-    return condition_false(
-        Reason.INVALID_IDENTITY_REF,
-        f'spec.identityRef: must not be set for this provider, got "{zone_class.spec.identity_ref.name}".',
-    )
-
-
-def invalid_parameters(errors: Iterable[FieldError]) -> ConditionResult:
-    return condition_false(Reason.INVALID_PARAMETERS, format_errors(errors))
 
 
 def _check_provider_ref(zone_class: ZoneClass, provider: Provider | None, binding: ProviderBinding) -> ConditionResult:

@@ -39,7 +39,7 @@ from controllers.providers.shared.api import (
 )
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identities, Identity, Parameters
 from controllers.providers.shared.view import IDENTITY_REASONS, PROPAGATED_REASONS, ZoneUnitView, evaluate_unit_class
-from controllers.providers.shared.zoneclass_rules import forbid_identity_ref
+from controllers.providers.shared.zoneclass_errors import forbid_identity_ref
 from kube.objects import ObjectKey
 from zonemodel.model import Model
 

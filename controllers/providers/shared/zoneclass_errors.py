@@ -1,0 +1,24 @@
+"""Conditions that reject a ZoneClass. The CLI parses parameters too, so this module must not import the controllers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.zone_class import ZoneClass
+from controllers.core.providercontract.field import format_errors
+from zonemodel.field import FieldError
+
+
+def forbid_identity_ref(zone_class: ZoneClass) -> ConditionResult | None:
+    """Return a False condition if `spec.identityRef` is set. For providers that have no identities."""
+    if zone_class.spec.identity_ref is None:
+        return None
+    return condition_false(
+        Reason.INVALID_IDENTITY_REF,
+        f'spec.identityRef: must not be set for this provider, got "{zone_class.spec.identity_ref.name}".',
+    )
+
+
+def invalid_parameters(errors: Iterable[FieldError]) -> ConditionResult:
+    return condition_false(Reason.INVALID_PARAMETERS, format_errors(errors))

@@ -1,0 +1,70 @@
+"""What the everyday commands load at start-up. Imports are most of their CPU time."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from typing import Any
+
+import pytest
+
+from tools.process import ROOT
+
+SLOW_IMPORTS = {
+    "botocore",
+    "cel_expr_python",
+    "controllers.api.crd",
+    "controllers.runtime",
+    "cryptography",
+    "jsonschema",
+    "kube.informer",
+    "prometheus_client",
+    "rich",
+    "server",
+    "structlog",
+}
+"""Modules that take 10 ms or more. Import them, and the modules that need them, in the function that uses them."""
+
+_SCRIPT = """
+import atexit, json, os, sys
+from cli.main import main
+
+def report():
+    from aiohttp.connector import _SSL_CONTEXT_VERIFIED as context
+    from zonemodel.hosted_zone import HostedZoneSpec
+    state = {
+        "modules": list(sys.modules),
+        "is_built": HostedZoneSpec.__pydantic_complete__,
+        "trusted": context.cert_store_stats()["x509"],
+        "ca_file": os.environ.get("SSL_CERT_FILE"),
+    }
+    print(json.dumps(state))
+
+atexit.register(report)
+main()
+"""
+
+
+def start(*arguments: str, **environment: str) -> Any:
+    inherited = {name: value for name, value in os.environ.items() if name != "SSL_CERT_FILE"}
+    command = [sys.executable, "-c", _SCRIPT, *arguments, "--help"]
+    done = subprocess.run(command, env=inherited | environment, cwd=ROOT, capture_output=True, text=True, check=True)
+    return json.loads(done.stdout.splitlines()[-1])
+
+
+@pytest.mark.parametrize("command", ["record list"])
+def test_everyday_command_skips_slow_work(command: str) -> None:
+    state = start(*command.split())
+    assert SLOW_IMPORTS.intersection(state["modules"]) == set(), "to find the importer, use `python -X importtime`"
+    assert not state["is_built"]
+    assert (state["trusted"], state["ca_file"]) == (0, None)
+
+
+def test_api_client_still_sees_the_users_trust_store() -> None:
+    assert start("get", SSL_CERT_FILE="/etc/company-ca.pem")["ca_file"] == "/etc/company-ca.pem"
+
+
+def test_other_commands_build_their_models_at_import() -> None:
+    assert start("check-zone")["is_built"]
