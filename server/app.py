@@ -144,6 +144,7 @@ class NameServer:
                     config.advertise or address.host,
                     address.port,
                     any_api=bool(config.advertise),
+                    group=config.group,
                 )
             )
         log.info(
@@ -199,6 +200,7 @@ class NameServer:
             self.zone_files.describe_source,
             cache,
             config.limits.withheld_wait_s,
+            config.group,
         )
 
     def _on_watch_done(self, task: asyncio.Task[None]) -> None:

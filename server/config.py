@@ -10,6 +10,7 @@ from server.answer.chaos import ChaosConfig
 from server.answer.forward import Gateway, SecretLookup
 from server.protocol.address import PRIVATE, Address, NetworkSet
 from server.transfer.config import TransferConfig
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 __all__ = ["Address", "Limits", "ObservabilityConfig", "RateLimitConfig", "ServerConfig", "TlsConfig", "ZoneFile"]
 
@@ -95,6 +96,7 @@ class ServerConfig:
         listen: Addresses for UDP and TCP. Each gets `udp_sockets` UDP sockets.
         name: Name of this server's entry in HostedZone status.
         client: Open API client for watching HostedZone objects in `namespace` (None for all namespaces).
+        group: The server group whose HostedZones to serve.
         register: Whether to register in an EndpointSlice of `dns-api up`.
         advertise: IP address to register instead of a listen address.
         cache_dir: Directory for the last valid snapshots.
@@ -112,6 +114,7 @@ class ServerConfig:
     name: str = "dns-api"
     client: Client | None = None
     namespace: str | None = None
+    group: str = DEFAULT_SERVER_GROUP
     register: bool = False
     advertise: str | None = None
     zone_files: tuple[ZoneFile, ...] = ()

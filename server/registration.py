@@ -17,6 +17,7 @@ import structlog
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed
 from kube.objects import ObjectMeta, ResourceRef
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 
 ENDPOINT_SLICES: Final = ResourceRef("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 NAMESPACE: Final = "dns-api-system"
@@ -29,13 +30,16 @@ DEREGISTER_TIMEOUT_S: Final = 2.0
 log = structlog.get_logger(__name__)
 
 
-def build_endpoint_slice(name: str, server: str, address: str, port: int) -> dict[str, Any]:
-    """Return an EndpointSlice that lists `server` as a ready endpoint of the server Service."""
+def build_endpoint_slice(
+    name: str, server: str, address: str, port: int, group: str = DEFAULT_SERVER_GROUP
+) -> dict[str, Any]:
+    """Return an EndpointSlice that lists `server` as a ready endpoint of its group's Service."""
+    labels = {"kubernetes.io/service-name": group_service(SERVICE, group)}
     target = {"kind": "Pod", "namespace": NAMESPACE, "name": server}
     return {
         "apiVersion": ENDPOINT_SLICES.api_version,
         "kind": ENDPOINT_SLICES.kind,
-        "metadata": {"namespace": NAMESPACE, "name": name, "labels": {"kubernetes.io/service-name": SERVICE}},
+        "metadata": {"namespace": NAMESPACE, "name": name, "labels": labels},
         "addressType": "IPv6" if ":" in address else "IPv4",
         "endpoints": [{"addresses": [address], "conditions": {"ready": True}, "targetRef": target}],
         "ports": [
@@ -47,13 +51,13 @@ def build_endpoint_slice(name: str, server: str, address: str, port: int) -> dic
 
 @asynccontextmanager
 async def registered(
-    client: Client, server: str, address: str, port: int, *, any_api: bool = False
+    client: Client, server: str, address: str, port: int, *, any_api: bool = False, group: str = DEFAULT_SERVER_GROUP
 ) -> AsyncIterator[None]:
     """Keep the server registered until the context exits. API errors never stop it from answering.
 
     Unless `any_api` is set, it registers only with `dns-api up`. In a cluster, Kubernetes maintains the EndpointSlices.
     """
-    name = re.sub(r"[^a-z0-9]+", "-", f"{SERVICE}-{server}".lower())
+    name = re.sub(r"[^a-z0-9]+", "-", f"{group_service(SERVICE, group)}-{server}".lower())
     writing, active = asyncio.Lock(), asyncio.Event()
 
     async def refresh() -> None:
@@ -63,7 +67,7 @@ async def registered(
         while True:
             try:
                 host = await asyncio.to_thread(reachable_address, address, client.url)
-                manifest = build_endpoint_slice(name, server, host, port)
+                manifest = build_endpoint_slice(name, server, host, port, group)
                 manifest["metadata"]["annotations"] = {RENEWED_AT: str(int(time.time()))}
                 async with writing:
                     await client.apply(ENDPOINT_SLICES, manifest, manager=SERVICE, force=True)

@@ -6,6 +6,8 @@ sets.
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
@@ -22,6 +24,41 @@ KIND: Final = "HostedZone"
 PLURAL: Final = "hostedzones"
 
 Digest = Annotated[str, Field(pattern=r"^sha256:[0-9a-f]{64}$")]
+
+SERVER_GROUP_LABEL: Final = f"{GROUP}/server-group"
+"""The label of a manifest and its pages that names the group of name servers that serves them."""
+DEFAULT_SERVER_GROUP: Final = ""
+"""The group of the HostedZones without that label."""
+SERVER_GROUP_PATTERN: Final = r"^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$"
+"""A group's name is short, because it is part of the name of a Service."""
+
+
+def validate_server_group(name: str) -> str | None:
+    """Return an error message unless `name` can be the name of an additional server group."""
+    if name == "default":
+        return "must not be default; omit the name to use the default group"
+    if not re.fullmatch(SERVER_GROUP_PATTERN, name):
+        return "must be 1 to 20 lowercase letters, digits or hyphens, start with a letter and not end with a hyphen"
+    return None
+
+
+def group_labels(group: str) -> dict[str, str]:
+    """Return the labels of a group's HostedZones."""
+    return {SERVER_GROUP_LABEL: group} if group else {}
+
+
+def group_of_labels(labels: Mapping[str, str]) -> str:
+    return labels.get(SERVER_GROUP_LABEL, DEFAULT_SERVER_GROUP)
+
+
+def group_selector(group: str) -> str:
+    """Return the label selector for a group's HostedZones."""
+    return f"{SERVER_GROUP_LABEL}={group}" if group else f"!{SERVER_GROUP_LABEL}"
+
+
+def group_service(default_service: str, group: str) -> str:
+    """Return the name of a group's Service, given that of the default group."""
+    return f"{default_service}-group-{group}" if group else default_service
 
 
 def _list_map(*keys: str) -> dict[str, Any]:

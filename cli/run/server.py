@@ -25,7 +25,7 @@ from server.listening.sockets import wildcard_addresses
 from server.process import run
 from server.protocol.address import LOOPBACK, NetworkSet
 from server.transfer.config import Peer, SecondaryConfig, TransferAcl, TransferConfig, parse_peer
-from zonemodel.hosted_zone import Transfer
+from zonemodel.hosted_zone import Transfer, validate_server_group
 from zonemodel.name import WireName, to_wire
 
 _DEFAULT_LIMITS: Final = Limits()
@@ -379,6 +379,10 @@ def server_command(
         Path | None, typer.Option(help="Kubeconfig of the cluster whose HostedZones to serve.")
     ] = None,
     name: Annotated[str | None, typer.Option(help="Server name in HostedZone status. Default: the host name.")] = None,
+    server_group: Annotated[
+        str | None,
+        typer.Option(metavar="NAME", help="Serve the HostedZones of this server group. Default: the default group."),
+    ] = None,
     registration: Annotated[
         bool,
         typer.Option(
@@ -408,6 +412,8 @@ def server_command(
     config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
     if kubeconfig is not None or not (config.zone_files or config.zone_dirs or config.transfer.secondaries):
         config = replace(config, client=_connect(kubeconfig), register=registration)
+    if server_group is not None:
+        config = _join_group(config, server_group)
     if update_gateway is not None:
         address = Address(*parse_address(update_gateway, "--update-gateway"))
         config = replace(config, update_gateway=partial(exchange, address))
@@ -420,6 +426,22 @@ def server_command(
             raise typer.BadParameter(f"must be an IP address, got {advertise!r}", param_hint="--advertise") from None
     tune_gc()
     raise typer.Exit(run(config, ready_fd=ready_fd))
+
+
+def parse_server_group(text: str) -> str:
+    """Return the name of a server group. Raises typer.BadParameter."""
+    if error := validate_server_group(text):
+        raise typer.BadParameter(f"the group {text!r} {error}", param_hint="--server-group")
+    return text
+
+
+def _join_group(config: ServerConfig, name: str) -> ServerConfig:
+    group = parse_server_group(name)
+    if config.client is None:
+        raise typer.BadParameter("applies to HostedZones, so it requires --kubeconfig", param_hint="--server-group")
+    # A cache that was filled for another group must not be served while the API server is unreachable.
+    cache_dir = config.cache_dir / f"group-{group}" if config.cache_dir is not None else None
+    return replace(config, group=group, cache_dir=cache_dir)
 
 
 def _connect(kubeconfig: Path | None) -> Client:

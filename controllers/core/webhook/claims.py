@@ -221,7 +221,8 @@ def _is_label_value(value: str) -> bool:
     return value == "" or (len(value) <= MAX_LABEL_CHARS and _LABEL_NAME.match(value) is not None)
 
 
-ZONE_CLASS_IMMUTABLE_FIELDS: Final = ("provider", "controllerName")
+ZONE_CLASS_IMMUTABLE_FIELDS: Final = ("provider", "controllerName", "parameters.serverGroup")
+"""Another server group would show a private zone to other clients, and sign it with other keys."""
 EXPECTED_CONTROLLER_NAME: Final = (
     "a domain-prefixed path of at most 253 characters, such as hosted.dns.appthrust.io/controller"
 )

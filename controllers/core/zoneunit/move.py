@@ -13,6 +13,7 @@ from controllers.api.condition import ConditionType, Reason, condition_unknown, 
 from controllers.api.group import MOVE_TO
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.replacement import can_replace
+from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.authority import is_moving_to
@@ -72,8 +73,8 @@ def _can_take_over(other: Zone, zone: Zone, informers: CoreInformers) -> bool:
     if other.key == zone.key or other.deleting or other.spec.provider.name != zone.spec.provider.name:
         return False
     classes = (informers.zone_classes.get(class_key_of(each)) for each in (zone, other))
-    if len({each.spec.controller_name for each in classes if each is not None}) > 1:
-        return False  # Another installation serves that Zone.
+    if len({(each.spec.controller_name, group_of_class(each)) for each in classes if each is not None}) > 1:
+        return False  # Another installation or server group serves that Zone.
     if MOVE_TO in zone.meta.annotations:
         return is_moving_to(zone, other)
     return other.meta.namespace == zone.meta.namespace

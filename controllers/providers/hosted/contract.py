@@ -87,6 +87,9 @@ class HostedZoneProviderData(Model):
         str | None,
         Field(description="Name of the HostedZone, in the Zone's namespace, that contains the published snapshot."),
     ] = None
+    server_group: Annotated[
+        str | None, Field(description="Group of name servers that serves the zone. Absent for the default group.")
+    ] = None
     dnssec: Annotated[DnssecStatus | None, Field(description="Signing state. Absent if the zone is unsigned.")] = None
 
 

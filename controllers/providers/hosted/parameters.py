@@ -22,7 +22,7 @@ from controllers.providers.shared.api import Payload
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
-from zonemodel.hosted_zone import SOA, NameServer, SOATimers, Transfer
+from zonemodel.hosted_zone import SERVER_GROUP_PATTERN, SOA, NameServer, SOATimers, Transfer, validate_server_group
 from zonemodel.name import NAME_PATTERN, Fqdn, OwnerName, relative_to, validate_domain_name, validate_host_name
 from zonemodel.records import MAX_TTL_S
 
@@ -171,6 +171,14 @@ class Parameters(Payload):
             json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]},
         ),
     ]
+    server_group: Annotated[
+        str | None,
+        Field(
+            description="Group of name servers that serves the zones. A domain can have one Zone in each group. "
+            "If omitted, the default group. Immutable.",
+            json_schema_extra={"pattern": SERVER_GROUP_PATTERN},
+        ),
+    ] = None
     soa: Annotated[SOAParameter, Field(description="SOA record fields for zones of this class.")] = SOAParameter()
     negative_ttl: Annotated[
         int | None,
@@ -294,6 +302,9 @@ def parse_parameters(payload: Mapping[str, Any] | None) -> Parameters | tuple[Fi
 def _validate(parameters: Parameters) -> Iterator[FieldError]:
     yield from _validate_name_servers(parameters)
     yield from _validate_soa(parameters)
+    if parameters.server_group is not None and (error := validate_server_group(parameters.server_group)):
+        path = f"{PARAMETERS_PATH}.serverGroup"
+        yield FieldError(path, describe_value(parameters.server_group), f"the name of a server group; it {error}")
     yield from _validate_unique(
         f"{PARAMETERS_PATH}.dnssec.parentServers",
         parameters.dnssec.parent_servers,

@@ -36,7 +36,7 @@ from server.sources.hosted.store import SnapshotStore
 from server.transfer.record import is_newer
 from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
-from zonemodel.hosted_zone import ServerState
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, ServerState, group_selector
 from zonemodel.name import Fqdn, WireName, validate_domain_name
 
 _DOMAIN_INDEX: Final = "domain"
@@ -57,12 +57,16 @@ class HostedZoneWatcher:
         other_source: Callable[[WireName], str | None],
         cache: SnapshotCache | None,
         withheld_wait_s: float,
+        group: str = DEFAULT_SERVER_GROUP,
     ) -> None:
         self.store = SnapshotStore(catalog, other_source)
         self._catalog = catalog
         self._cache = cache
         self._cache_writer = None if cache is None else CacheWriter(cache)
-        self._informer: Informer[Manifest | PageObject] = Informer(client, HOSTED_ZONES, decode, namespace=namespace)
+        # The API server applies the selector, so the records of other groups never reach this process.
+        self._informer: Informer[Manifest | PageObject] = Informer(
+            client, HOSTED_ZONES, decode, namespace=namespace, label_selector=group_selector(group)
+        )
         self._informer.add_index(_DOMAIN_INDEX, _index_by_domain)
         self._informer.subscribe(self._on_change)
         self._reporter = StatusReporter(client, name, self._get_manifest)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
@@ -20,6 +21,7 @@ from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.zoneunit.snapshot import DesiredRecordSet, DesiredRecordSets, NameCache, build_desired
 from controllers.providers.hosted.zoneunit.view import PublishDecision
 from kube.objects import ObjectKey
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
@@ -40,6 +42,7 @@ class AliasPolicy:
     Attributes:
         resolvers: Empty selects the system resolvers, and None pauses resolution.
         allow_internal: Whether every namespace may use cluster names and private addresses.
+        group: The server group. Targets are never resolved from the zones of another group, which may be private.
     """
 
     zone: ObjectKey
@@ -47,9 +50,10 @@ class AliasPolicy:
     class_namespace: str
     resolvers: tuple[Address, ...] | None
     allow_internal: bool
+    group: str = DEFAULT_SERVER_GROUP
 
     @classmethod
-    def build(cls, main: ZoneUnit, decision: PublishDecision) -> AliasPolicy:
+    def build(cls, main: ZoneUnit, decision: PublishDecision, group: str) -> AliasPolicy:
         zone = main.spec.zone
         return cls(
             zone.ref.key,
@@ -57,6 +61,7 @@ class AliasPolicy:
             zone.zone_class_ref.key.namespace,
             decision.resolvers,
             decision.allow_internal_alias_targets,
+            group,
         )
 
     def allows_name(self, namespace: str, name: str) -> bool:
@@ -112,18 +117,19 @@ class _ZoneAliases:
 class AliasResolver:
     """The addresses of all aliases. It calls `notify` with a zone when they change.
 
-    `published_zones` returns the Zones that have a snapshot for a domain.
+    `published_zones` returns the Zones that have a snapshot for a server group and a domain.
     """
 
     def __init__(
         self,
         client: DnsClient,
-        published_zones: Callable[[str], Iterable[ObjectKey]],
+        published_zones: Callable[[str, str], Iterable[ObjectKey]],
         notify: Callable[[ObjectKey], None],
         intervals: Intervals,
     ) -> None:
         self._notify = notify
-        self._hosted = HostedZones(published_zones)
+        self._published_zones = published_zones
+        self._hosted: dict[str, HostedZones] = {}
         self._refresher = TargetRefresher(client, self._invalidate, intervals)
         self._zones: dict[ObjectKey, _ZoneAliases] = {}
         self._dependents: dict[str, set[ObjectKey]] = {}  # The zones that have each domain among their `domains`.
@@ -146,17 +152,23 @@ class AliasResolver:
         zone.resolved = tuple(resolved)
         return zone.resolved
 
-    def record_publication(self, published: LoadedZone) -> None:
+    def record_publication(self, published: LoadedZone, group: str = DEFAULT_SERVER_GROUP) -> None:
         """Resolve the targets in a zone from its newly published records."""
-        if self._hosted.load(published):
+        if self._zones_of(group).load(published):
             self._reroute_dependents(published.header.domain_name)
 
     def forget(self, key: ObjectKey) -> None:
         """Drop the aliases and the records of a zone that is no longer published."""
         if zone := self._zones.pop(key, None):
             self._update_routes(zone, ())
-        if domain := self._hosted.unload(key):
-            self._reroute_dependents(domain)
+        for hosted in list(self._hosted.values()):
+            if domain := hosted.unload(key):
+                self._reroute_dependents(domain)
+
+    def _zones_of(self, group: str) -> HostedZones:
+        if group not in self._hosted:
+            self._hosted[group] = HostedZones(partial(self._published_zones, group))
+        return self._hosted[group]
 
     def _reroute_dependents(self, domain: str) -> None:
         for key in list(self._dependents.get(domain, ())):
@@ -174,7 +186,9 @@ class AliasResolver:
         """Route a zone's aliases, and follow the hosted zones and external names that they lead to."""
         key, old_domains = zone.policy.zone, zone.domains
         zone.routes = {
-            alias: self._hosted.route(alias.target, Requester(key, zone.policy.domain, alias.namespace))
+            alias: self._zones_of(zone.policy.group).route(
+                alias.target, Requester(key, zone.policy.domain, alias.namespace)
+            )
             for alias in aliases
         }
         new_domains = zone.domains

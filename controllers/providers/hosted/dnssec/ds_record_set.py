@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
 from controllers.api.group import API_VERSION, DNSSEC_LABEL, RECORD_SETS
 from controllers.api.record_set import parse_record_set
+from controllers.api.server_group import group_of_class
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.providers.hosted.dnssec.secret import secret_name
 from controllers.providers.hosted.zoneunit.writer import owner_reference
-from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX
+from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX, ControllerContext
 from kube.client import Client
 from kube.errors import KubeError, NotFound, RetryableError
 from kube.informer import Change, Informer
@@ -42,10 +43,21 @@ class ManagedParent:
         return self.unit.spec.zone.ref in (child.spec.zone.parent_refs or ())
 
 
-def find_managed_parent(units: Informer[ZoneUnit], domain: str) -> ManagedParent | None:
-    """Return the closest Zone that encloses `domain`. Of several with the same domain, prefer one that delegates."""
+def group_of_unit(context: ControllerContext, unit: ZoneUnit) -> str:
+    return group_of_class(context.informers.zone_classes.get(unit.spec.zone.zone_class_ref.key))
+
+
+def find_managed_parent(
+    units: Informer[ZoneUnit], child: ZoneUnit, group_of: Callable[[ZoneUnit], str]
+) -> ManagedParent | None:
+    """Return the closest Zone that encloses `child`. Of several with the same domain, prefer one that delegates."""
+    domain, group = child.spec.zone.domain_name, group_of(child)
+    # If the child has a Zone in a parent's server group, that parent's delegation and DS records are for that Zone.
+    other_groups = {group_of(each) for each in units.by_index(DOMAIN_INDEX, domain)} - {group}
+    enclosing = _closest_enclosing_units(units, domain)
+    same_group = [each for each in enclosing if group_of(each) == group]
     candidates = []
-    for unit in _closest_enclosing_units(units, domain):
+    for unit in same_group or [each for each in enclosing if group_of(each) not in other_groups]:
         name = domain.removesuffix(f".{unit.spec.zone.domain_name}")
         items = [item for part in units.by_index(ZONE_INDEX, unit.key) for item in _delegation_items(part)]
         names_between = ancestors(name)
@@ -87,7 +99,12 @@ def _delegation_items(unit: ZoneUnit | None) -> list[UnitRecordSet]:
 
 
 async def maintain_ds_record_set(
-    client: Client, child: ZoneUnit, parent: ManagedParent | None, ds: Collection[str], name_servers: Collection[str]
+    client: Client,
+    child: ZoneUnit,
+    parent: ManagedParent | None,
+    ds: Collection[str],
+    name_servers: Collection[str],
+    group: str,
 ) -> str:
     """Make the parent publish `ds` for a child that `name_servers` serve. Return a note for the child's status.
 
@@ -97,7 +114,8 @@ async def maintain_ds_record_set(
         RetryableError: The API server is unavailable. Other API errors are described in the note.
     """
     namespace = child.meta.namespace
-    key = ObjectKey(namespace, f"ds-{secret_name(namespace, child.spec.zone.domain_name)[:_SECRET_NAME_CHARS]}")
+    name = secret_name(namespace, child.spec.zone.domain_name, group)
+    key = ObjectKey(namespace, f"ds-{name[:_SECRET_NAME_CHARS]}")
     declared = parent.ds if parent else None
     if declared is not None and declared.key != key:
         return f"RecordSet {declared.key} declares the DS records. Edit it, or delete it to have them maintained."

@@ -23,6 +23,7 @@ from controllers.providers.hosted.zoneunit.status import compute_rollout
 from controllers.providers.hosted.zoneunit.ttl_history import UNSIGNED_UNTIL
 from controllers.providers.hosted.zoneunit.view import HostedView, ManifestObject, PublishDecision
 from kube.objects import ObjectKey
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +88,7 @@ class ZoneInputs:
     domain: str
     policy: DnssecPolicy | None
     header: ZoneHeader | None
+    group: str = DEFAULT_SERVER_GROUP
     resolvers: tuple[Address, ...] = ()
     endpoints: tuple[Server, ...] = ()
     published: PublishedZone | None = None
@@ -114,6 +116,7 @@ def gather_inputs(
         domain=main.spec.zone.domain_name,
         policy=decision.dnssec,
         header=decision.header,
+        group=view.group,
         resolvers=decision.resolvers or (),
         endpoints=view.endpoints,
         published=PublishedZone.from_manifest(manifest) if manifest else None,

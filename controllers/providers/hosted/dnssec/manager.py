@@ -25,6 +25,7 @@ from controllers.providers.hosted.dnssec.clock import (
     jump_across_restart,
     trust_clock,
 )
+from controllers.providers.hosted.dnssec.ds_record_set import group_of_unit
 from controllers.providers.hosted.dnssec.inputs import SignedRollout, ZoneInputs, gather_inputs, reported_keys
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
@@ -148,7 +149,7 @@ class KeyManager:
         Raises:
             KubeError: Writing the Secret failed in a way that a retry can fix. Other failures are in the result.
         """
-        secret_key = ObjectKey(self._namespace, secret_name(inputs.key.namespace, inputs.domain))
+        secret_key = ObjectKey(self._namespace, secret_name(inputs.key.namespace, inputs.domain, inputs.group))
         secret = self._get_secret(secret_key)
         handed_over = self._find_handed_over_secret(inputs, secret)
         ring = _newest_ring(handed_over or secret, inputs)
@@ -248,7 +249,9 @@ class KeyManager:
         """Return the Secret of the namespace that the zone is moving from, unless it has been copied already."""
         if inputs.moved_from is None:
             return None
-        source = self._get_secret(ObjectKey(self._namespace, secret_name(inputs.moved_from, inputs.domain)))
+        source = self._get_secret(
+            ObjectKey(self._namespace, secret_name(inputs.moved_from, inputs.domain, inputs.group))
+        )
         if source is None or source.ring is None or not source.ring.is_in_use:
             return None
         own_ring = own.ring if own else None
@@ -360,7 +363,7 @@ class KeyManager:
                 return restart_waits(set_state(ring, ring.offered, KeyState.READY))
 
         advanced = advance(ring, parent, now_s, _propagation_delay_s(ring.policy, inputs))
-        child = self._find_undelegated_child(zone.domain, inputs.record_keys) if advanced.offered else None
+        child = self._find_undelegated_child(inputs) if advanced.offered else None
         if child is None:
             return advanced
         zone.problem = zone.problem or (
@@ -371,7 +374,7 @@ class KeyManager:
 
     def _check_parent(self, zone: ZoneKeys, inputs: ZoneInputs, policy: DnssecPolicy) -> ParentCheck:
         """Keep the parent polled, update `zone.ds_mismatch`, and return the latest result."""
-        request = _build_parent_request(zone, inputs, policy)
+        request = replace(_build_parent_request(zone, inputs, policy), ignored_ds=self._ds_of_other_groups(zone))
         previous = zone.parent_check
         if previous is not None and not previous.request.has_same_parent(request):
             zone.ds_mismatch = False  # It outlasts failed checks, but says nothing about another parent.
@@ -381,13 +384,23 @@ class KeyManager:
             zone.ds_mismatch = parent.has_records and not parent.any_refers_to(*zone.ring.select(Role.KSK))
         return zone.parent_check
 
-    def _find_undelegated_child(self, domain: str, record_keys: Collection[RecordKey] | None) -> str | None:
+    def _ds_of_other_groups(self, zone: ZoneKeys) -> frozenset[str]:
+        """Return the DS records for the keys that other server groups sign the same domain with."""
+        others = [each for each in self._zones.values() if each.domain == zone.domain and each is not zone]
+        if not others:
+            return frozenset()
+        return _ds_records(others) - _ds_records([zone])  # The same keys may have been imported into both.
+
+    def _find_undelegated_child(self, inputs: ZoneInputs) -> str | None:
         """Return a child zone that resolves only because it shares our servers. The signed zone denies that it exists."""
+        domain, record_keys = inputs.domain, inputs.record_keys
         if record_keys is None:
             return None
         for _, unit in self._context.informers.zone_units.items():  # noqa: PERF102 - not a dict
             child = unit.spec.zone.domain_name
             if not child.endswith(f".{domain}") or unit.spec.provider != self._context.binding.provider:
+                continue
+            if group_of_unit(self._context, unit) != inputs.group:
                 continue
             name = child.removesuffix(f".{domain}")
             is_delegated = any(RecordKey(cut, RecordType.NS) in record_keys for cut in (name, *ancestors(name)))
@@ -420,6 +433,11 @@ class KeyManager:
         self._written.record(zone.secret_key, secret.meta.resource_version, secret)
         zone.load(secret, secret.ring or ring)
         return True
+
+
+def _ds_records(zones: Collection[ZoneKeys]) -> frozenset[str]:
+    keys = [(zone.domain, key) for zone in zones for key in zone.ring.select(Role.KSK)]
+    return frozenset(ds_record(domain, key, digest) for domain, key in keys for digest in ("SHA256", "SHA384"))
 
 
 def _newest_ring(secret: KeySecret | None, inputs: ZoneInputs) -> KeyRing | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
+from functools import partial
 from typing import Final, NamedTuple
 
 import dns.flags
@@ -22,6 +23,7 @@ from controllers.providers.hosted.dnssec.ds_record_set import (
     ManagedParent,
     changed_delegations,
     find_managed_parent,
+    group_of_unit,
     maintain_ds_record_set,
 )
 from controllers.providers.hosted.dnssec.rollover import ParentDS
@@ -52,6 +54,7 @@ class ParentRequest:
         waiting: Whether a step of the key life cycle waits for the parent.
         confirmed_absent: Whether the operator has confirmed that there is no DS record. This stands in for servers
             that do not answer, but never overrides a DS record.
+        ignored_ds: The DS records of the domain's Zones in other server groups. They are not this zone's to match or remove.
     """
 
     ds: frozenset[str] | None
@@ -62,6 +65,7 @@ class ParentRequest:
     interval_s: int
     waiting: bool
     confirmed_absent: bool
+    ignored_ds: frozenset[str] = frozenset()
 
     def has_same_parent(self, other: ParentRequest) -> bool:
         return self.servers == other.servers and self.resolvers == other.resolvers
@@ -142,14 +146,18 @@ class ParentMonitor:
         if check is None or unit is None:
             return None
         request, domain = check.request, unit.spec.zone.domain_name
-        parent = find_managed_parent(self._units, domain)
+        group_of = partial(group_of_unit, self._context)
+        group = group_of(unit)
+        parent = find_managed_parent(self._units, unit, group_of)
         note = ""
         if request.ds is not None:
-            note = await maintain_ds_record_set(self._client, unit, parent, request.ds, request.name_servers)
+            note = await maintain_ds_record_set(self._client, unit, parent, request.ds, request.name_servers, group)
         if parent is not None and not parent.is_trusted_by(unit):
             parent = None
 
-        found = await self.observe(domain, request, _hosted_name_servers(parent, unit))
+        # The endpoints in the request are those of the zone's own server group.
+        parent_in_group = parent if parent is not None and group_of(parent.unit) == group else None
+        found = await self.observe(domain, request, _hosted_name_servers(parent_in_group, unit))
         check.is_done = True
         check.saw_ds = found.has_records
         if isinstance(found, Incomplete):
@@ -171,7 +179,10 @@ class ParentMonitor:
         """Query the parent's servers, or return why that failed. `own_names` are the name servers of a hosted parent."""
         started_s = self._context.wall_clock().timestamp()
         servers = await self._find_servers(domain, request, own_names)
-        answers = await self._query(domain, (*servers.required, *servers.optional))
+        replies = await self._query(domain, (*servers.required, *servers.optional))
+        answers = {
+            address: DsAnswer(each.records - request.ignored_ds, each.ttl_s) for address, each in replies.items()
+        }
         has_records = any(answer.records for answer in answers.values())
         if request.confirmed_absent and not has_records:
             return ParentDS(domain, frozenset({frozenset()}), 0, started_s)

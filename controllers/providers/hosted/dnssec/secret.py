@@ -11,6 +11,7 @@ from typing import Any, Final
 from controllers.api.group import DNSSEC_LABEL, GROUP
 from controllers.providers.hosted.dnssec.keys import KeyRing, parse_ring
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 RETIRE_ANNOTATION: Final = f"{GROUP}/retire-keys"
 """The space-separated IDs of the keys to roll over."""
@@ -24,10 +25,11 @@ STANDBY_ENTRY: Final = "standby.json"
 RESTORE_HINT: Final = "Restore it from a backup, or run `dns-api dnssec reset`."
 
 
-def secret_name(namespace: str, domain: str) -> str:
-    """Return the name of a zone's Secret. A recreated Zone finds its keys, but another namespace's Zone does not."""
+def secret_name(namespace: str, domain: str, group: str = DEFAULT_SERVER_GROUP) -> str:
+    """Return the name of a zone's Secret. A recreated Zone finds its keys, but not one of another namespace or group."""
     readable = "".join(each if each.isalnum() else "-" for each in domain[:30]).strip("-")
-    digest = hashlib.sha256(f"{namespace}/{domain}".encode()).hexdigest()
+    identity = f"{namespace}/{domain}/{group}" if group else f"{namespace}/{domain}"
+    digest = hashlib.sha256(identity.encode()).hexdigest()
     return f"{readable or 'zone'}-{digest[:32]}"
 
 

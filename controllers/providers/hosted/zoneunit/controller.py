@@ -8,8 +8,9 @@ from functools import partial
 from math import inf
 from typing import Any, Final
 
-from controllers.api.condition import ConditionStatus
+from controllers.api.condition import ConditionStatus, Reason, condition_false
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
+from controllers.api.server_group import SERVER_GROUP_FIELD
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober, ProbeScheduler
@@ -20,7 +21,7 @@ from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
 from controllers.providers.hosted.served.monitor import ServedZoneMonitor, build_expectations
-from controllers.providers.hosted.servers import ServerSlice, live_endpoints
+from controllers.providers.hosted.servers import ServerSlice
 from controllers.providers.hosted.zoneunit.publisher import (
     EXPIRATION_ANNOTATION,
     PublishResult,
@@ -67,6 +68,9 @@ CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"
 RETAINED: Final = "HostedZoneRetained"
 DELETION_POLL_S: Final = 5.0
+CHANGING_GROUP: Final = condition_false(
+    Reason.PROVIDER_CHANGE_PENDING, "Removing the zone from a server group that its ZoneClass does not name."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,7 +175,7 @@ class ZoneUnitReconciler:
         if decision.action is PublishAction.SERVE or view.manifest is not None:
             await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
 
-        items = self._aliases.apply(AliasPolicy.build(main, decision), state.items.get_items(view.parts))
+        items = self._aliases.apply(AliasPolicy.build(main, decision, view.group), state.items.get_items(view.parts))
         keys = await self._dnssec.prepare(view, main, decision, state.history)
         signing, items = (keys.signing, keys.reject_reserved(items)) if keys else (Signing(), items)
         signed_before = signing.published
@@ -222,6 +226,8 @@ class ZoneUnitReconciler:
         previous = self._reporter.get_status(main).withdrawals
         withdrawals = self._withdrawals.observe(view, main, published, previous, self._context.wall_clock())
         zone = replace(zone, withdrawals=withdrawals)
+        if view.group:
+            zone = replace(zone, data={**(zone.data or {}), SERVER_GROUP_FIELD: view.group})
 
         parent_ds = outcome.keys.parent_ds if outcome.keys else frozenset()
         wrong_answer = self.served.expect(view.key, build_expectations(publication.manifest, view.endpoints, parent_ds))
@@ -242,13 +248,13 @@ class ZoneUnitReconciler:
         items: tuple[DesiredRecordSets, ...],
         signing: Signing,
     ) -> PublishResult:
-        if decision.action is PublishAction.CONFLICT:
+        if decision.action is PublishAction.CONFLICT or view.is_in_other_group:
             await self._publisher.unpublish(view, state)
             self._aliases.forget(view.key)
-            return PublishResult(view.manifest, None, decision.programmed)
+            return PublishResult(view.manifest, None, decision.programmed or CHANGING_GROUP)
         publication = await self._publisher.publish(view, main, decision, state, items, signing)
         if (published := _published_records(view.key, publication, state.history)) is not None:
-            self._aliases.record_publication(published)
+            self._aliases.record_publication(published, view.group)
         if publication.created:
             self._emit_event(main, CREATED, f"Published the first snapshot of {main.spec.zone.domain_name}.")
         return publication
@@ -328,11 +334,11 @@ def setup_zone_unit_controller(
     watches.watch(context.informers.zone_units, dnssec.parents.zones_for_parent, dnssec.parents.controller)
     watches.watch(dnssec.clock.jumped, dnssec.zones_for_clock_jump, controller)
     watches.watch(dnssec.secrets, dnssec.zones_for_secret, controller)
-    live: tuple[Server, ...] = ()
+    live: dict[str, tuple[Server, ...]] = {}
 
     def zones_for_endpoint_slice(_: Change[ServerSlice]) -> list[ObjectKey]:
         nonlocal live
-        previous, live = live, live_endpoints(each for _key, each in informers.endpoint_slices.items())
+        previous, live = live, informers.live_by_service()
         return keys.all_zones() if live != previous else []
 
     def zones_for_hosted_zone(change: Change[HostedObject]) -> Iterator[ObjectKey]:

@@ -382,7 +382,7 @@ class SnapshotPublisher:
     ) -> ManifestObject:
         """Write the missing pages and then, unless it is up to date, the manifest. Record the result in `history`."""
         missing_pages = (page for page in layout.pages if not self._page_exists(view, page))
-        await run_concurrently(self._create_page(view.key, main, page) for page in missing_pages)
+        await run_concurrently(self._create_page(view, main, page) for page in missing_pages)
 
         existing, discarded_serial = view.manifest, None
         if existing is not None:
@@ -394,7 +394,7 @@ class SnapshotPublisher:
                 history.entries = layout.entries  # They are equal, and identical entries are cheaper to compare.
             return existing
 
-        plan = self._plan_manifest(commit)
+        plan = self._plan_manifest(commit, view.group)
         is_repair = commit.repairs_manifest  # This compares with the history, which is about to change.
         manifest = await self._writer.publish(view.key, main, plan, existing)
         self._mutations.record(view.key, manifest.meta.resource_version, manifest)
@@ -407,7 +407,7 @@ class SnapshotPublisher:
             history.record_rewrite()
         return manifest
 
-    def _plan_manifest(self, commit: _Commit) -> ManifestPlan:
+    def _plan_manifest(self, commit: _Commit, group: str) -> ManifestPlan:
         previous, signer = commit.previous, commit.signing.signer
         serial = self._choose_serial(commit)
         offset = self._serials.offset(serial, previous.spec.serial_offset if previous is not None else None)
@@ -420,7 +420,7 @@ class SnapshotPublisher:
             signed=signer is not None,
         )
         soa_signatures = signer.sign_soa(serial, self._now_s()) if signer is not None else ()
-        return ManifestPlan(commit.layout, serial, offset, commit.signing.annotate(annotations), soa_signatures)
+        return ManifestPlan(commit.layout, serial, offset, commit.signing.annotate(annotations), soa_signatures, group)
 
     def _choose_serial(self, commit: _Commit) -> int:
         domain = commit.owner.spec.zone.domain_name
@@ -441,9 +441,9 @@ class SnapshotPublisher:
     def _now_s(self) -> int:
         return int(self._wall_clock().timestamp())
 
-    async def _create_page(self, key: ObjectKey, main: ZoneUnit, page: PagePlan) -> None:
-        meta = await self._writer.create_page(key, main, page)
-        self._mutations.record(meta.key, meta.resource_version, PageObject(meta, key, page.digest))
+    async def _create_page(self, view: HostedView, main: ZoneUnit, page: PagePlan) -> None:
+        meta = await self._writer.create_page(view.key, main, page, view.group)
+        self._mutations.record(meta.key, meta.resource_version, PageObject(meta, view.key, page.digest))
 
     def _page_exists(self, view: HostedView, page: PagePlan) -> bool:
         key = ObjectKey(view.key.namespace, page.name)

@@ -10,6 +10,7 @@ from typing import Any, Final
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.api.provider import Provider
+from controllers.api.server_group import group_of_class
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion_queue import ConvertedClass
@@ -49,7 +50,15 @@ from kube.client import Client
 from kube.informer import Informer
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus, ServerStatus, Transfer
+from zonemodel.hosted_zone import (
+    DEFAULT_SERVER_GROUP,
+    HostedZoneSpec,
+    HostedZoneStatus,
+    ServerStatus,
+    Transfer,
+    group_of_labels,
+    group_service,
+)
 from zonemodel.name import Fqdn
 
 
@@ -96,6 +105,7 @@ def parse_hosted_object(obj: Mapping[str, Any]) -> HostedObject:
 
 
 ZONE_INDEX: Final = "hosted/zone"
+SERVICE_INDEX: Final = "hosted/service"
 MANIFEST_DOMAIN_INDEX: Final = "hosted/manifest-domain"
 
 
@@ -105,26 +115,41 @@ class HostedInformers:
 
     hosted_zones: Informer[HostedObject]
     endpoint_slices: Informer[ServerSlice]
+    server_service: str
 
     @classmethod
     def create(cls, client: Client, config: HostedConfig) -> HostedInformers:
         """Create the informers and their indexes."""
-        informers = cls(hosted_zone_informer(client), endpoint_slice_informer(client, config))
+        informers = cls(hosted_zone_informer(client), endpoint_slice_informer(client, config), config.server_service)
+        informers.endpoint_slices.add_index(SERVICE_INDEX, lambda found: (found.meta.labels.get(SERVICE_LABEL),))
         informers.hosted_zones.add_index(ZONE_INDEX, lambda found: (found.zone_key,))
         informers.hosted_zones.add_index(MANIFEST_DOMAIN_INDEX, _manifest_domain)
         return informers
 
-    def published_zones(self, domain: str) -> list[ObjectKey]:
-        """Return the Zones that have a manifest for a domain."""
-        return self.hosted_zones.keys_by_index(MANIFEST_DOMAIN_INDEX, domain)
+    def published_zones(self, group: str, domain: str) -> list[ObjectKey]:
+        """Return the Zones that have a manifest for a domain in a server group."""
+        return self.hosted_zones.keys_by_index(MANIFEST_DOMAIN_INDEX, (group, domain))
+
+    def slices_of(self, group: str) -> list[ServerSlice]:
+        """Return the EndpointSlices of a server group's Service."""
+        return self.endpoint_slices.by_index(SERVICE_INDEX, group_service(self.server_service, group))
+
+    def live_by_service(self) -> dict[str, tuple[Server, ...]]:
+        """Return the live name servers of each group's Service."""
+        services = {each.meta.labels.get(SERVICE_LABEL, "") for _, each in self.endpoint_slices.items()}
+        return {
+            service: live_endpoints(self.endpoint_slices.by_index(SERVICE_INDEX, service))
+            for service in services
+            if service.startswith(self.server_service)
+        }
 
     @property
     def all(self) -> tuple[Informer[Any], ...]:
         return self.hosted_zones, self.endpoint_slices
 
 
-def _manifest_domain(found: HostedObject) -> tuple[str | None, ...]:
-    return (found.spec.domain_name,) if isinstance(found, ManifestObject) else ()
+def _manifest_domain(found: HostedObject) -> list[tuple[str, str | None]]:
+    return [(group_of_labels(found.meta.labels), found.spec.domain_name)] if isinstance(found, ManifestObject) else []
 
 
 def hosted_zone_informer(client: Client) -> Informer[HostedObject]:
@@ -133,11 +158,7 @@ def hosted_zone_informer(client: Client) -> Informer[HostedObject]:
 
 def endpoint_slice_informer(client: Client, config: HostedConfig) -> Informer[ServerSlice]:
     return Informer(
-        client,
-        ENDPOINT_SLICES,
-        parse_server_slice,
-        namespace=config.namespace,
-        label_selector=f"{SERVICE_LABEL}={config.server_service}",
+        client, ENDPOINT_SLICES, parse_server_slice, namespace=config.namespace, label_selector=SERVICE_LABEL
     )
 
 
@@ -154,13 +175,20 @@ class ConflictingZone:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostedView(ZoneUnitView):
-    """A ZoneUnit view with its snapshot, the live name servers and other Zones for the same domain."""
+    """A ZoneUnit view with its snapshot, and its server group's live name servers and other Zones for the domain."""
 
     manifest: ManifestObject | None
     pages: Mapping[str, PageObject]
     live: tuple[str, ...]
     conflicting_zones: tuple[ConflictingZone, ...]
     endpoints: tuple[Server, ...] = ()
+    group: str = DEFAULT_SERVER_GROUP
+
+    @property
+    def is_in_other_group(self) -> bool:
+        """Whether the snapshot is labelled for other servers, because it was edited or the ZoneClass was re-created."""
+        objects = [each for each in (self.manifest, *self.pages.values()) if each is not None]
+        return any(group_of_labels(each.meta.labels) != self.group for each in objects)
 
     @property
     def replaced_manifest(self) -> ManifestObject | None:
@@ -187,20 +215,30 @@ def gather(
     """Read a zone's reconcile inputs from the informer caches."""
     zone_unit = gather_zone_unit(context, key)
     found = informers.hosted_zones.by_index(ZONE_INDEX, key)
+    manifest = _get_manifest(informers, mutations, key)
+    group = _server_group(zone_unit.zone_class, manifest)
+    slices = informers.slices_of(group)
+    same_domain = _find_conflicting_zones(context, informers, mutations, zone_unit.parts[0]) if zone_unit.parts else ()
     return HostedView(
         key=key,
         parts=zone_unit.parts,
         zone_class=zone_unit.zone_class,
         provider=zone_unit.provider,
         stored_class=zone_unit.stored_class,
-        manifest=_get_manifest(informers, mutations, key),
+        manifest=manifest,
         pages={each.meta.name: each for each in found if isinstance(each, PageObject)},
-        live=live_servers(each for _, each in informers.endpoint_slices.items()),
-        endpoints=live_endpoints(each for _, each in informers.endpoint_slices.items()),
-        conflicting_zones=tuple(_find_conflicting_zones(context, informers, mutations, zone_unit.parts[0]))
-        if zone_unit.parts
-        else (),
+        live=live_servers(slices),
+        endpoints=live_endpoints(slices),
+        conflicting_zones=tuple(each for each in same_domain if _server_group(each.zone_class, each.manifest) == group),
+        group=group,
     )
+
+
+def _server_group(zone_class: ZoneClass | None, manifest: ManifestObject | None) -> str:
+    """Return a zone's server group. While its ZoneClass is missing, it stays where it is published."""
+    if zone_class is None and manifest is not None:
+        return group_of_labels(manifest.meta.labels)
+    return group_of_class(zone_class)
 
 
 def _find_conflicting_zones(

@@ -19,7 +19,15 @@ from controllers.runtime.writes import Patch, send_patch
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Page, PageRef, Source
+from zonemodel.hosted_zone import (
+    DEFAULT_SERVER_GROUP,
+    HostedRecordSet,
+    HostedZoneSpec,
+    Page,
+    PageRef,
+    Source,
+    group_labels,
+)
 from zonemodel.snapshot import MissingPages, Snapshot, SnapshotError, assemble, record_sets_digest
 
 _log = structlog.get_logger(__name__)
@@ -34,6 +42,7 @@ class ManifestPlan:
     serial_offset: int | None
     annotations: Mapping[str, str]
     soa_signatures: Sequence[str]
+    group: str = DEFAULT_SERVER_GROUP
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +101,7 @@ class HostedZoneWriter:
     async def _fetch_spec(self, key: ObjectKey) -> HostedZoneSpec:
         return HostedZoneSpec.model_validate((await self.fetch(key))["spec"])
 
-    async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan) -> ObjectMeta:
+    async def create_page(self, key: ObjectKey, owner: ZoneUnit, page: PagePlan, group: str) -> ObjectMeta:
         """Create a page, or reuse an identical one. Raises KubeError if another object has its name."""
         spec = {
             "page": {
@@ -102,7 +111,9 @@ class HostedZoneWriter:
             }
         }
         try:
-            obj = await self._client.create(HOSTED_ZONES, _build_object(key.namespace, page.name, owner, spec))
+            obj = await self._client.create(
+                HOSTED_ZONES, _build_object(key.namespace, page.name, owner, spec, labels=group_labels(group))
+            )
         except AlreadyExists:
             obj = await self.fetch(ObjectKey(key.namespace, page.name))
             parsed = parse_hosted_object(obj)
@@ -117,7 +128,10 @@ class HostedZoneWriter:
         spec, annotations = _build_spec(owner, plan), plan.annotations
         if previous is None:
             obj = await self._create_manifest(
-                key, _build_object(key.namespace, key.name, owner, spec, annotations=annotations)
+                key,
+                _build_object(
+                    key.namespace, key.name, owner, spec, annotations=annotations, labels=group_labels(plan.group)
+                ),
             )
         else:
             operations = _build_replace_patch(previous, owner, spec)

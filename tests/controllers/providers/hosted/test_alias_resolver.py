@@ -130,7 +130,7 @@ class Aliases:
         self.changed = asyncio.Event()
         self.released = asyncio.Event()
         self.resolver = AliasResolver(
-            self, lambda _: (), lambda _: self.changed.set(), Intervals(min_alias_refresh_s=0.01)
+            self, lambda *_: (), lambda _: self.changed.set(), Intervals(min_alias_refresh_s=0.01)
         )
 
     async def query(

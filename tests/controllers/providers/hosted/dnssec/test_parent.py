@@ -97,7 +97,10 @@ class Parents:
         monkeypatch.setattr(DelegationResolver, "discover_parent", self.public)
         network = Mock(query=AsyncMock(side_effect=lambda address, *_, **__: {OWN: NO_DS, PUBLIC: DS}[address]))
         client: Any = self.api
-        self.monitor = ParentMonitor(client, network, Mock(informers=Mock(zone_units=self.units)))
+        self.classes: dict[object, object] = {}
+        self.monitor = ParentMonitor(
+            client, network, Mock(informers=Mock(zone_units=self.units, zone_classes=self.classes))
+        )
 
     async def check(self, *parents: ZoneUnit, request: ParentRequest = REQUEST) -> ParentCheck:
         self.units.units = [self.child, *parents]
