@@ -30,7 +30,7 @@ spec:
         app.kubernetes.io/component: server
     spec:
       serviceAccountName: dns-api-server
-      terminationGracePeriodSeconds: 20
+      terminationGracePeriodSeconds: 25
       securityContext:
         fsGroup: 65532
         runAsGroup: 65532
@@ -68,7 +68,7 @@ spec:
         - --udp-sockets=1
         - --rate-limit=1000
         - --rate-limit-slip=1
-        - --drain-delay=5
+        - --drain-delay=10
         - --log-level=info
         - --log-format=json
         env:

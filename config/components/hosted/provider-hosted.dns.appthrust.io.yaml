@@ -50,6 +50,11 @@ spec:
                         type: string
                         description: An IPv4 or IPv6 address.
                         pattern: ^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$
+              serverGroup:
+                type: string
+                description: Group of name servers that serves the zones. A domain can have one Zone in each group. If omitted,
+                  the default group. Immutable.
+                pattern: ^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$
               soa:
                 type: object
                 description: SOA record fields for zones of this class.
@@ -225,6 +230,9 @@ spec:
               hostedZone:
                 type: string
                 description: Name of the HostedZone, in the Zone's namespace, that contains the published snapshot.
+              serverGroup:
+                type: string
+                description: Group of name servers that serves the zone. Absent for the default group.
               dnssec:
                 type: object
                 description: Signing state. Absent if the zone is unsigned.
