@@ -58,6 +58,7 @@ nav:
     - guides/ownership.md
     - guides/withdrawals.md
     - guides/records.md
+    - guides/zones.md
     - guides/import.md
     - guides/migrate-from-external-dns.md
     - guides/migrate-from-go-dns-api.md

@@ -94,7 +94,7 @@ def backup_command(
     run_with_client(connect(kubeconfig, context), lambda client: _backup(client, file))
 
 
-def _referenced_secrets(objects: Objects) -> list[ObjectKey]:
+def referenced_secrets(objects: Objects) -> list[ObjectKey]:
     """Return the Secrets that identities and update keys refer to."""
     paths = {ref: path for ref, path in IDENTITY_SECRET_REFS.items() if path}
     paths[UPDATE_KEYS] = ["secretRef"]
@@ -119,7 +119,7 @@ async def _backup(client: Client, file: Path) -> int:
     else:
         typer.echo("warning: the backup contains an unfinished dynamic update; check the update gateway", err=True)
     objects[SERVICES] = {key: obj for key, obj in objects[SERVICES].items() if _has_dns_annotation(obj)}
-    for key in _referenced_secrets(objects):
+    for key in referenced_secrets(objects):
         with suppress(NotFound):
             objects[SECRETS][key] = await client.get(SECRETS, namespace=key.namespace, name=key.name)
     objects[SECRETS] |= await _read_dnssec_keys(client, objects[ZONES].values())

@@ -17,18 +17,19 @@ import typer
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.backup import dnssec_status
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
-from cli.key import find_zone
+from cli.record.store import get_zone
+from cli.record.values import InputError
 from cli.table import TableWriter
+from cli.zone.arguments import ZONE_HELP
+from cli.zone.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
 from cli.zone.lifecycle_command import disable_command, enable_command
-from controllers.api.group import DNSSEC_LABEL, DNSSEC_NAMESPACE, SECRETS, ZONES
-from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem, format_key_files
+from controllers.api.group import DNSSEC_NAMESPACE, SECRETS, ZONES
+from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem
 from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record, load_private_key
 from controllers.providers.hosted.dnssec.rollover import add_keys
 from controllers.providers.hosted.dnssec.secret import (
     ABANDON_ANNOTATION,
-    NO_DS_ANNOTATION,
     RESTORE_HINT,
-    RETIRE_ANNOTATION,
     STANDBY_ENTRY,
     STATE_ENTRY,
     KeySecret,
@@ -40,7 +41,7 @@ from kube.client import Client
 from kube.errors import AlreadyExists, NotFound
 from kube.objects import ObjectKey
 
-ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help="Name or domain of the Zone.")
+ZONE_ARGUMENT: Final = typer.Argument(metavar="ZONE", help=ZONE_HELP)
 KeyNamespaceOption = Annotated[str, typer.Option(metavar="NAME", help="Namespace in which the manager stores keys.")]
 
 
@@ -75,7 +76,11 @@ def status_command(
 
     async def show(client: Client) -> int:
         scope = connection.namespace
-        zones = [await _get_signed(client, zone, scope)] if zone else (await client.list(ZONES, namespace=scope)).items
+        zones = (
+            [await _get_signed(client, zone, scope, flags)]
+            if zone
+            else (await client.list(ZONES, namespace=scope)).items
+        )
         found = [
             {"zone": str(ObjectKey.parse(each)), "domainName": each["spec"]["domainName"], **status}
             for each in zones
@@ -115,15 +120,9 @@ def rollover_command(
     connection = flags.connect()
 
     async def start(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, connection.namespace))
-        keys = [key for key in status["keys"] if key["role"] == role]
-        is_rolling_over = any(key["state"] in ("Published", "Retired") for key in keys)
-        if status["phase"] in ("Disabling", "Error") or is_rolling_over or not keys:
-            raise CommandError(
-                f"Zone {zone} cannot start a {role} rollover in phase {status['phase']}: {status['nextAction']}"
-            )
-        await _mark_keys(client, status["secret"], RETIRE_ANNOTATION, keys)
-        typer.echo(f"requested a rollover of {role} {keys[-1]['tag']}; follow it with `dns-api dnssec status`")
+        status = dnssec_status(await _get_signed(client, zone, connection.namespace, flags))
+        tag = await start_rollover(client, zone, status, role)
+        typer.echo(f"requested a rollover of {role} {tag}; follow it with `dns-api dnssec status`")
         return 0
 
     run_with_client(connection, start)
@@ -134,10 +133,10 @@ def reset_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFlags
     connection = flags.connect()
 
     async def reset(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, connection.namespace))
+        status = dnssec_status(await _get_signed(client, zone, connection.namespace, flags))
         if RESTORE_HINT not in status["nextAction"] or not status["keys"] or "/" not in status["secret"]:
             raise CommandError(f"Zone {zone} has not lost its keys; to replace them, use `dns-api dnssec rollover`")
-        await _mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
+        await mark_keys(client, status["secret"], ABANDON_ANNOTATION, status["keys"])
         typer.echo("requested new keys; remove the zone's DS records from the parent to continue")
         return 0
 
@@ -152,10 +151,8 @@ def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFla
     connection = flags.connect()
 
     async def confirm(client: Client) -> int:
-        status = dnssec_status(await _get_signed(client, zone, connection.namespace))
-        if status["phase"] != "Disabling" and "confirm-no-ds" not in status["nextAction"]:
-            raise CommandError(f"Zone {zone} is in phase {status['phase']}; run `dns-api dnssec disable {zone}` first")
-        await _mark_keys(client, status["secret"], NO_DS_ANNOTATION, status["keys"])
+        status = dnssec_status(await _get_signed(client, zone, connection.namespace, flags))
+        await confirm_no_ds(client, zone, status)
         typer.echo(
             "confirmed; the zone becomes unsigned after cached keys expire, unless the parent returns a DS record"
         )
@@ -164,28 +161,20 @@ def confirm_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFla
     run_with_client(connection, confirm)
 
 
-async def _get_signed(client: Client, name: str, namespace: str) -> dict[str, Any]:
-    key, _ = await find_zone(client, name, namespace)
-    zone = await client.get(ZONES, namespace=key.namespace, name=key.name)
-    if not dnssec_status(zone):
-        raise CommandError(f"Zone {key} is not signed; run `dns-api dnssec enable {key}`")
+async def _get_zone(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> dict[str, Any]:
+    zone = await get_zone(client, name, namespace)
+    key = ObjectKey.parse(zone)
+    if flags.namespace not in (None, key.namespace) and not name.startswith(f"{key.namespace}/"):
+        raise InputError("zone", f"no Zones match {name} in namespace {flags.namespace}; did you mean {key}?")
     return zone
 
 
-async def _mark_keys(client: Client, secret: str, annotation: str, keys: list[dict[str, Any]]) -> None:
-    namespace, _, name = secret.partition("/")
-    ids = {f"{key['role']}-{key['tag']}" for key in keys}
-    try:
-        metadata = (await client.get(SECRETS, namespace=namespace, name=name))["metadata"]
-    except NotFound:
-        metadata = {"namespace": namespace, "name": name, "labels": {DNSSEC_LABEL: "keys"}}
-        await client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
-    roles = tuple(key["role"] for key in keys)
-    ids.update(
-        each for each in metadata.get("annotations", {}).get(annotation, "").split() if not each.startswith(roles)
-    )
-    patch = {"metadata": {"annotations": {annotation: " ".join(sorted(ids))}}}
-    await client.patch_merge(SECRETS, patch, namespace=namespace, name=name)
+async def _get_signed(client: Client, name: str, namespace: str, flags: ConnectionFlags) -> dict[str, Any]:
+    zone = await _get_zone(client, name, namespace, flags)
+    key = ObjectKey.parse(zone)
+    if not dnssec_status(zone):
+        raise CommandError(f"Zone {key} is not signed; run `dns-api dnssec enable {key}`")
+    return zone
 
 
 def import_command(
@@ -244,7 +233,7 @@ def generate_command(zone: Annotated[str, ZONE_ARGUMENT], *, flags: ConnectionFl
     connection = flags.connect()
 
     async def generate(client: Client) -> int:
-        obj = await _get_signed(client, zone, connection.namespace)
+        obj = await _get_signed(client, zone, connection.namespace, flags)
         status = dnssec_status(obj)
         if status["keys"] or "/" not in status["secret"]:
             raise CommandError(f"Zone {zone} is not waiting for its first keys; see `dns-api dnssec status {zone}`")
@@ -287,50 +276,29 @@ def export_command(
     connection = flags.connect()
 
     async def export(client: Client) -> int:
-        domain, key = await _locate_keys(client, zone, connection.namespace, key_namespace)
-        try:
-            secret = KeySecret.parse(await client.get(SECRETS, **key._asdict()))
-        except NotFound:
-            raise CommandError(
-                f"{domain} has no keys: Secret {key} does not exist; check --namespace and --key-namespace"
-            ) from None
-        for path in _write_new_files(directory, _format_keys(domain, secret)):
+        domain, key = await _locate_keys(client, zone, connection.namespace, key_namespace, flags)
+        exported = await export_keys(client, domain, key)
+        if exported.warning:
+            typer.echo(f"warning: {exported.warning}", err=True)
+        for path in _write_new_files(directory, exported.files):
             typer.echo(path)
         return 0
 
     run_with_client(connection, export)
 
 
-async def _locate_keys(client: Client, name: str, namespace: str, key_namespace: str) -> tuple[str, ObjectKey]:
+async def _locate_keys(
+    client: Client, name: str, namespace: str, key_namespace: str, flags: ConnectionFlags
+) -> tuple[str, ObjectKey]:
     """Return a zone's domain and Secret. The Secret outlives the Zone, so `name` can also be the domain of a deleted one."""
     try:
-        key, _ = await find_zone(client, name, namespace)
-        zone = await client.get(ZONES, **key._asdict())
+        zone = await _get_zone(client, name, namespace, flags)
     except (CommandError, NotFound):
         domain = name.lower().removesuffix(".")
         return domain, ObjectKey(key_namespace, secret_name(namespace, domain))
     domain = zone["spec"]["domainName"]
     reported_namespace, _, _ = dnssec_status(zone).get("secret", "").rpartition("/")
-    return domain, ObjectKey(reported_namespace or key_namespace, secret_name(key.namespace, domain))
-
-
-def _format_keys(domain: str, secret: KeySecret) -> dict[str, str]:
-    """Return the key files by name. Raises CommandError unless every key is usable."""
-    ring = secret.ring
-    if ring is None or not ring.keys:
-        raise CommandError(f"Secret {secret.meta.key} has no valid keys; restore it from a backup")
-    files: dict[str, str] = {}
-    # A combined signing key has both roles but one pair of files, which must describe it as the KSK.
-    for key in (*ring.select(Role.ZSK), *ring.select(Role.KSK)):
-        private = load_private_key(key, secret.data.get(key.entry, b""))
-        if private is None:
-            raise CommandError(
-                f"Secret {secret.meta.key} has no usable private key for {key.id}; restore it from a backup"
-            )
-        files |= format_key_files(domain, key, private, int(time.time()))
-    if any(key.is_in_transition for key in ring.keys):
-        typer.echo("warning: keys are being introduced or removed; export them again in the phase Secure", err=True)
-    return files
+    return domain, ObjectKey(reported_namespace or key_namespace, secret_name(zone["metadata"]["namespace"], domain))
 
 
 def _write_new_files(directory: Path, files: Mapping[str, str]) -> list[Path]:

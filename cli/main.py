@@ -26,7 +26,7 @@ from zonemodel.extras import exit_on_missing_extra
 
 COMMANDS: Final = {
     "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
-    "zone": ("cli.zone.command", "Create, list, import and export zones."),
+    "zone": ("cli.zone.command", "Create, configure, import and export zones."),
     "record": ("cli.record.command", "Add, set, delete and list records."),
     "console": ("cli.console.command", "Serve the web console for any cluster."),
     "apply": ("cli.objects.apply", "Apply manifests."),

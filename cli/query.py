@@ -99,8 +99,14 @@ class QuestionFlags:
         ),
     ] = None
     server: Annotated[
-        str, typer.Option("--server", "-s", help="Server to query. @SERVER takes precedence.", metavar="HOST[:PORT]")
-    ] = DEFAULT_SERVER
+        str | None,
+        typer.Option(
+            "--server",
+            "-s",
+            help=f"Server to query, like @SERVER. Default: the running `dns-api up`, or else {DEFAULT_SERVER}.",
+            metavar="HOST[:PORT]",
+        ),
+    ] = None
     file: Annotated[Path | None, typer.Option("--file", "-f", help="Read queries from this file, one per line.")] = None
     compare: Annotated[
         str | None, typer.Option(help="Also query this server and show the differences.", metavar="HOST[:PORT]")
@@ -152,7 +158,7 @@ def query_command(flags: QuestionFlags, transport_flags: TransportFlags) -> None
         raise typer.BadParameter(str(error)) from error
     options = transport_flags.query_options
     try:
-        server = resolve_server(server_arg or flags.server, options.transport)
+        server = resolve_server(server_arg or flags.server or _find_server(options.transport), options.transport)
         if flags.compare is not None:
             _compare_servers(questions, (server, resolve_server(flags.compare, options.transport)), options, flags)
         else:
@@ -162,6 +168,17 @@ def query_command(flags: QuestionFlags, transport_flags: TransportFlags) -> None
     except QueryError as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(1) from error
+
+
+def _find_server(transport: Transport) -> str:
+    """Return the DNS address of a running `dns-api up`, or else the default address of a name server."""
+    from cli.api.installation import find_local_address  # Slow to import, and not needed with @SERVER.
+
+    address = find_local_address()
+    if address is None:
+        return DEFAULT_SERVER
+    host = f"[{address[0]}]" if ":" in address[0] else address[0]
+    return host if transport is Transport.TLS else f"{host}:{address[1]}"
 
 
 def _load_questions(flags: QuestionFlags) -> tuple[list[Question], str | None]:

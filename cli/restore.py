@@ -9,6 +9,7 @@ import asyncio
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated, Any, Final
 
@@ -25,7 +26,8 @@ from cli.backup import (
     load_backup,
     read_objects,
 )
-from controllers.api.endpoint import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
+from cli.restore_scope import Scope, find_saved_zone, format_preview, is_generated, select_zone
+from controllers.api.endpoint import ENDPOINT_RECORD_SETS
 from controllers.api.group import (
     CORE_FINALIZER,
     DNSSEC_LABEL,
@@ -81,6 +83,13 @@ def restore_command(
             "--sources/--no-sources", help="Recreate missing sources, such as Services, or drop their records."
         ),
     ] = None,
+    zone: Annotated[
+        str | None,
+        typer.Option(
+            "--zone", metavar="ZONE", help="Restore only this zone. Sources and their records stay as they are."
+        ),
+    ] = None,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Check the restore and print what would change.")] = False,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
 ) -> None:
@@ -91,13 +100,43 @@ def restore_command(
 
     Exit codes: 0 success; 1 the restore was refused or is incomplete; 2 usage error.
     """
-    run_with_client(connect(kubeconfig, context), lambda client: _restore(client, load_backup(file), prune, sources))
+    if zone and sources is not None:
+        raise typer.BadParameter("cannot be combined with --sources or --no-sources", param_hint="--zone")
+
+    async def run(client: Client) -> int:
+        backup = load_backup(file)
+        if sources is False:
+            backup = backup | {ref: {} for ref in SOURCES}
+        request = _Request(backup, find_saved_zone(backup, zone) if zone else None, prune, sources)
+        scope = await _preflight(client, request)
+        for warning in scope.warnings:
+            typer.echo(f"warning: {warning}", err=True)
+        await (_preview(client, scope) if dry_run else _restore(client, request))
+        return 0
+
+    run_with_client(connect(kubeconfig, context), run)
 
 
-async def _restore(client: Client, backup: Objects, prune: bool, sources: bool | None) -> int:
-    if sources is False:
-        backup = backup | {ref: {} for ref in SOURCES}
-    await _preflight(client, backup, prune, sources)
+@dataclass(frozen=True, slots=True)
+class _Request:
+    backup: Objects
+    zone: ObjectKey | None
+    prune: bool
+    sources: bool | None
+
+
+async def _preview(client: Client, scope: Scope) -> None:
+    secrets = {}
+    for key in scope.backup[SECRETS]:  # They are not listed with the other objects.
+        with suppress(NotFound):
+            secrets[key] = await client.get(SECRETS, **key._asdict())
+    backup = _without_live_ds(scope.backup, scope.live)
+    pruned = set(_added_record_sets(backup, scope.live))
+    typer.echo("\n".join(format_preview(Scope(backup, scope.live | {SECRETS: secrets}), REPLACED, pruned)))
+    typer.echo("nothing was changed because of --dry-run", err=True)
+
+
+async def _restore(client: Client, request: _Request) -> None:
     leases = [
         ObjectKey.parse(obj) for obj in (await client.list(LEASES, field_selector=f"metadata.name={LEASE_NAME}")).items
     ]
@@ -106,7 +145,8 @@ async def _restore(client: Client, backup: Objects, prune: bool, sources: bool |
     await _patch_leases(client, leases, PAUSED)
     try:
         await asyncio.sleep(STEP_DOWN_S)
-        await _write_all(client, backup, await _preflight(client, backup, prune, sources))
+        scope = await _preflight(client, request)
+        await _write_all(client, scope.backup, scope.live)
         await _patch_leases(client, leases, RESUMED)
     except BaseException:
         print_error(
@@ -114,8 +154,7 @@ async def _restore(client: Client, backup: Objects, prune: bool, sources: bool |
             f"`dns-api delete lease {LEASE_NAME} -n {leases[0].namespace}`"
         )
         raise
-    typer.echo(f"restored {sum(map(len, backup.values())):,} objects")
-    return 0
+    typer.echo(f"restored {sum(map(len, scope.backup.values())):,} objects")
 
 
 async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Object) -> None:
@@ -123,16 +162,19 @@ async def _patch_leases(client: Client, leases: Iterable[ObjectKey], spec: Objec
         await client.patch_merge(LEASES, {"spec": spec}, namespace=key.namespace, name=key.name)
 
 
-async def _preflight(client: Client, backup: Objects, prune: bool, sources: bool | None) -> Objects:
-    """Return the live objects, or raise CommandError with everything that prevents the restore."""
-    live = await read_objects(client)
+async def _preflight(client: Client, request: _Request) -> Scope:
+    """Return the saved and the live objects, or raise CommandError with everything that prevents the restore."""
+    scope = Scope(request.backup, await read_objects(client))
+    if request.zone:
+        scope = select_zone(scope.backup, scope.live, request.zone)
+    backup, live = scope.backup, scope.live
     problems = list(_domain_conflicts(backup, live))
-    if not prune:
+    if not request.prune:
         problems += (
             f"RecordSet {key} is not in the backup; use --prune to delete it"
             for key in _added_record_sets(backup, live)
         )
-    if sources is None:
+    if request.sources is None:
         problems += (
             f"{ref.kind} {key} is missing; use --sources to recreate it or --no-sources to drop its records"
             for ref in SOURCES
@@ -145,7 +187,7 @@ async def _preflight(client: Client, backup: Objects, prune: bool, sources: bool
                 problems.append(f"{ref.kind} {key} {problem}")
     if problems:
         raise CommandError("\n  ".join(["cannot restore:", *problems]))
-    return live
+    return scope
 
 
 async def _check_existing(client: Client, ref: ResourceRef, current: Object, saved: Object) -> str | None:
@@ -184,8 +226,7 @@ def _added_record_sets(backup: Objects, live: Objects) -> Iterator[ObjectKey]:
     for key, obj in live[RECORD_SETS].items():
         ref = obj["spec"]["zoneRef"]
         zone = ObjectKey(ref.get("namespace") or key.namespace, ref["name"])
-        generated = obj["metadata"].get("labels", {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
-        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not generated and not _is_dnssec(obj):
+        if key not in backup[RECORD_SETS] and zone in backup[ZONES] and not is_generated(obj):
             yield key
 
 

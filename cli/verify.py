@@ -14,7 +14,9 @@ from cli.api.connection import CommandError, ConnectionFlags, run_with_client
 from cli.api.installation import installed_name
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.record.access import Reader
+from cli.record.store import get_zone
 from cli.table import TableWriter
+from cli.zone.arguments import ZONE_HELP
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ENDPOINT_SLICES, ZONE_CLASSES, ZONES
 from controllers.api.record_set import RecordSet, parse_record_set
@@ -40,6 +42,7 @@ from controllers.providers.external.parameters import ProbeSettings, evaluate_pa
 from controllers.providers.hosted.servers import SERVICE_LABEL, live_endpoints, parse_server_slice
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
+from kube.objects import ObjectKey
 from kube.text import format_list, pluralize
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn
@@ -210,7 +213,7 @@ def register(app: typer.Typer) -> None:
 
 
 def verify_command(
-    zone: Annotated[str, typer.Argument(metavar="ZONE", help="Name of the Zone.", show_default=False)],
+    zone: Annotated[str, typer.Argument(metavar="ZONE", help=ZONE_HELP, show_default=False)],
     server: Annotated[
         list[str] | None,
         typer.Option("--server", "-s", metavar="HOST[:PORT]", help="Name server to query. Repeatable."),
@@ -241,9 +244,10 @@ def verify_command(
         raise typer.BadParameter(f"must be an IP address, got {names[0]!r}", param_hint="--resolver")
     connection = flags.connect()
     addresses = tuple(each for each in resolvers if isinstance(each, Address))
-    request = VerifyRequest(zone, connection.namespace, servers, addresses, timeout, system_namespace)
 
     async def work(client: Client) -> int:
+        key = ObjectKey.parse(await get_zone(client, zone, connection.namespace))
+        request = VerifyRequest(key.name, key.namespace, servers, addresses, timeout, system_namespace)
         comparison = await verify_zone(client, request)
         for warning in comparison.warnings:
             typer.echo(f"warning: {warning}", err=True)

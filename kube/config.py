@@ -37,6 +37,8 @@ class KubeconfigFiles:
     origin: str
     discovered: bool = False
     """The user did not choose the files, so they must be the user's own and cannot name programs or other files."""
+    of_service: bool = False
+    """The files were discovered in a system service's directory, so they belong to that service's user."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +129,7 @@ def _is_file(path: Path) -> bool:
 
 def read_context(files: KubeconfigFiles, context: str | None) -> ResolvedContext:
     """Resolve the named or current context. Raises ConfigError."""
-    documents = [_load_file(path, require_own=files.discovered) for path in files.paths]
+    documents = [_load_file(path, require_own=files.discovered and not files.of_service) for path in files.paths]
     current = context or next((name for document in documents if (name := document.get("current-context"))), None)
     if not current:
         raise ConfigError(f"kubeconfig {files.origin}: current-context is missing; select a context with --context")

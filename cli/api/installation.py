@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 from contextlib import suppress
 from ipaddress import ip_address
 from typing import Final
 
 from controllers.api.group import ENDPOINT_SLICES, GROUP, PROVIDERS
+from kube import config
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
+from standalone.up.instances import UP_CONTEXT, select_files
 
 NAME_PREFIX_LABEL: Final = f"{GROUP}/name-prefix"
+LOOKUP_TIMEOUT_S: Final = 5
 
 
 async def installed_name(client: Client, default: str) -> str:
@@ -30,4 +35,18 @@ async def find_up_address(client: Client) -> tuple[str, int] | None:
                 if endpoint.get("targetRef", {}).get("name") == "dns-api-up":
                     host = endpoint["addresses"][0]
                     return "127.0.0.1" if ip_address(host).is_unspecified else host, found["ports"][0]["port"]
+    return None
+
+
+def find_local_address() -> tuple[str, int] | None:
+    """Return the DNS address of the `dns-api up` that KUBECONFIG selects or, without that, of the running one."""
+
+    async def read() -> tuple[str, int] | None:
+        context = None if os.environ.get("KUBECONFIG") else UP_CONTEXT
+        files = select_files(None, context, lambda _: None)
+        async with asyncio.timeout(LOOKUP_TIMEOUT_S), config.connect(files) as client:
+            return await find_up_address(client)
+
+    with suppress(KubeError, TimeoutError):
+        return asyncio.run(read())
     return None

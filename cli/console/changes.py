@@ -11,9 +11,8 @@ from typing import Final, NamedTuple
 
 import typer
 
-from cli.api.conditions import find_condition
 from cli.api.connection import CommandError, format_api_error, parse_causes
-from cli.console.cluster import find_problems, guard_hash, zone_path
+from cli.console.cluster import zone_path
 from cli.console.pages import PAGE_SIZE, paginate
 from cli.console.server import Page, Redirect, Request
 from cli.plan.report import PlanReport
@@ -33,6 +32,7 @@ from cli.record.store import Record, record_namespace, relative_name
 from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
 from cli.withdrawal import create_waiver, parse_reservation
 from cli.zone import lifecycle
+from cli.zone.approval import approve_change, guard_hash, read_blocked_change, wait_for_approval
 from cli.zone.builder import ImportTarget, ZoneImportError
 from cli.zone.convergence import plan_records
 from cli.zone.eviction import (
@@ -46,12 +46,11 @@ from cli.zone.eviction import (
 from cli.zone.history import apply_rollback, format_content, plan_rollback
 from cli.zone.importer import format_problems, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.group import API_VERSION, CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
+from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
 from controllers.api.zone import Eviction
 from controllers.api.zone_history import content_of
-from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
@@ -327,32 +326,13 @@ async def approve(request: Request) -> Page | Redirect:
     zone = await request.cluster.zone(request.path)
     if not (token := guard_hash(zone)):
         return Redirect(zone_path(zone), "No change is waiting for approval.")
+    change = await read_blocked_change(request.cluster.client, zone, await request.cluster.records(zone))
     if request.is_post and request.field("confirm") == token:
-        patch, (namespace, name) = {"metadata": {"annotations": {CONFIRM_CHANGE: token}}}, ObjectKey.parse(zone)
-        await request.cluster.client.patch_merge(
-            ZONES, patch, name=name, namespace=namespace, field_manager=FIELD_MANAGER
-        )
-        await wait_for(request.cluster.client, ZONES, [zone], is_served, WAIT_S)
-        return Redirect(zone_path(zone), "Approved the change.")
-    published = {}
-    with suppress(Forbidden):
-        for unit in (await request.cluster.client.list(ZONE_UNITS, namespace=request.path["namespace"])).items:
-            for item in unit["spec"].get("recordSets", ()):
-                published[item["recordSetNamespace"], item["recordSetName"]] = item
-    rows, records = [], await request.cluster.records(zone)
-    for each in records:
-        item, blocked = published.get(each.key), find_condition(each.manifest, "Accepted") or {}
-        outdated = item and item["observedGeneration"] != each.manifest["metadata"]["generation"]
-        if each.status == "Deleting":
-            rows.append((each.name, each.type, _lines(each), list[str]()))
-        elif outdated or blocked.get("message") == BLOCKED_BY_GUARD.message:
-            rows.append((each.name, each.type, format_content(each.type, item), _lines(each)))
-    notes = [find_problems(zone, ())[0].message]
-    if hidden := sorted({each.key.namespace for each in records if is_partial(each.manifest)}):
-        notes.append(f"This also approves any blocked changes in namespaces that you cannot read: {', '.join(hidden)}.")
-    return _plan_page(
-        request, zone, token, rows=rows, notes=notes, heading="Approve the blocked change", verb="Approve"
-    )
+        await approve_change(request.cluster.client, zone, FIELD_MANAGER)
+        await wait_for_approval(request.cluster.client, zone, change, WAIT_S)
+        return Redirect("/" if "deletionTimestamp" in zone["metadata"] else zone_path(zone), "Approved the change.")
+    heading = "Approve the blocked change"
+    return _plan_page(request, zone, token, rows=change.records, notes=change.notes, heading=heading, verb="Approve")
 
 
 async def evictions(request: Request) -> Page | Redirect:

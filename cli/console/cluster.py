@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -13,9 +12,10 @@ from cli.api.connection import Connection
 from cli.console.traffic import Traffic
 from cli.doctor.finding import load_runbook
 from cli.record.access import Reader, is_partial
-from cli.record.store import Record, list_records, summarize_status
+from cli.record.store import NEEDS_CONFIRMATION, Record, list_records, summarize_status
+from cli.zone.approval import guard_hash, guard_reason
 from cli.zone.manifests import Manifest
-from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_UNITS
+from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from kube.errors import KubeError
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
@@ -96,20 +96,13 @@ def dnssec_status(zone: Manifest) -> dict[str, Any]:
     return dict(zone.get("status", {}).get("provider", {}).get("data", {}).get("dnssec") or {})
 
 
-def guard_hash(zone: Manifest) -> str:
-    """Return the hash of the change that awaits approval, if any."""
-    message = (find_condition(zone, "Programmed") or {}).get("message", "")
-    found = re.search(rf"{re.escape(CONFIRM_CHANGE)}: (\w+)", message)
-    return found[1] if found else ""
-
-
 def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
     """Return a Zone's problems, or else those of its records, which usually only repeat them."""
     domain, path = zone["spec"]["domainName"], zone_path(zone)
     problems = list(_explain([(domain, zone, path)]))
     problems = problems or list(_explain((str(each), each.manifest, f"{path}?q={each.fqdn}") for each in records))
     if guard_hash(zone):
-        message = (find_condition(zone, "Programmed") or {})["message"].partition(" To confirm")[0]
+        message = guard_reason(zone)
         fix = "Review and approve the change, or restore the previous values."
         if "deletion protection" in message:
             fix = "The records are still published. Review the deletion, and approve it if it is intended."
@@ -127,7 +120,7 @@ def _explain(objects: Iterable[tuple[str, Manifest, str]]) -> Iterator[Problem]:
         reason = summarize_status(obj)
         if reason == "Deleting":
             reason = (find_condition(obj, "Stalled") or {}).get("reason", reason)
-        if reason not in ("Programmed", "Shared") and reason not in IN_PROGRESS:
+        if reason not in ("Programmed", "Shared", NEEDS_CONFIRMATION) and reason not in IN_PROGRESS:
             meaning, fix = load_runbook().get(reason, ("", "Run `dns-api doctor`."))
             message = next(each.get("message") for each in get_conditions(obj) if each.get("reason") == reason)
             yield Problem(subject, reason, message or meaning, fix, path)

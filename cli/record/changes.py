@@ -15,6 +15,7 @@ from cli.api.connection import CommandError
 from cli.objects.apply import FIELD_MANAGER as APPLY_MANAGER
 from cli.record.access import Reader, is_partial
 from cli.record.glue import Glue
+from cli.record.rejection import explain_rejection
 from cli.record.store import Record, summarize_status
 from cli.record.values import InputError, parse_value
 from cli.zone.builder import build_record_set
@@ -30,6 +31,7 @@ from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
 from kube.timestamp import format_now
 from kube.watch import WatchScope, list_and_watch
+from zonemodel.hostname import hostnames_of
 from zonemodel.name import APEX, OwnerName
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
 from zonemodel.records.rdata import canonical_rdata
@@ -177,6 +179,9 @@ class ZoneEditor:
 
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
         """Delete some values, or the whole record set."""
+        if (name, kind) == (APEX, RecordType.NS) and self.find(name, kind) is None:
+            command = f"dns-api zone set {self._domain} --remove --name-server NAME"
+            raise InputError("name", f"the zone's own name servers are a setting; change them with `{command}`")
         if (old := self.find_served(name, kind)) is None:
             scope = " that you can read" if is_partial(self._zone) else ""
             raise InputError("name", f"{self._domain} has no {kind} record at {name}{scope}; see `dns-api record list`")
@@ -259,6 +264,8 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             else:
                 stored = await _create(client, manifest, manager, dry_run=dry_run)
             return replace(change, new=replace(record, manifest=stored))
+        except Invalid as error:
+            raise explain_rejection(error, record) from error
         except Conflict:
             if "uid" not in manifest["metadata"]:
                 raise
@@ -373,16 +380,23 @@ def is_served(obj: Manifest | None) -> WaitState:
 async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s: float) -> list[str]:
     """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
     deleted = [each.record.manifest for each in changes if not each.new]
-    vacated = {each["spec"]["name"] for each in deleted}
+    vacated = {name for each in deleted for name in _claimed_names(each)}
 
     def check(obj: Manifest | None) -> WaitState:  # A replacement is in conflict until its predecessor is deleted.
-        waiting = obj and obj["spec"]["name"] in vacated and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
+        waiting = (
+            obj and not vacated.isdisjoint(_claimed_names(obj)) and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
+        )
         return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
 
     unserved = await wait_for(
         client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s
     )
     return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+
+
+def _claimed_names(obj: Manifest) -> tuple[str, ...]:
+    spec = obj["spec"]
+    return spec["name"], *hostnames_of(spec["name"], spec["type"])
 
 
 async def wait_for(

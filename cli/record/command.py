@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import re
+from collections import defaultdict
 from collections.abc import Awaitable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
@@ -15,6 +17,7 @@ from cli.api.conditions import WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
 from cli.record.access import Reader, is_partial
+from cli.record.apex import ApexRecord, read_apex_records
 from cli.record.changes import (
     Change,
     ZoneEditor,
@@ -28,15 +31,18 @@ from cli.record.glue import read_glue
 from cli.record.store import Record, get_zone, guard_message, infer_zone, list_records, record_namespace, relative_name
 from cli.record.values import InputError, parse_ttl, parse_type
 from cli.table import TableWriter
-from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests
+from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
 from controllers.api.group import ZONES
 from kube.client import Client
-from kube.errors import AlreadyExists, Conflict
+from kube.errors import AlreadyExists, Conflict, Forbidden
 from kube.objects import ObjectKey
+from kube.ratelimit import map_concurrently
 from zonemodel.name import APEX, OwnerName, is_at_or_below
+from zonemodel.records import RecordType
 
 FIELD_MANAGER: Final = "dns-api-record"
 MAX_ATTEMPTS: Final = 10
+MAX_CONCURRENT_READS: Final = 16
 PROGRESS_DELAY_S: Final = 3
 
 ForceOption = Annotated[
@@ -66,8 +72,10 @@ class CommonFlags(ConnectionFlags):
     def print_list(self, objects: Sequence[Manifest], rows: Sequence[Sequence[str]], if_empty: str) -> None:
         if self.output is not OutputFormat.TABLE:
             print_objects([each for each in objects if not is_partial(each)], self.output)
+        elif len(rows) > 1:
+            typer.echo("\n".join(TableWriter().format_rows(rows)))
         else:
-            typer.echo("\n".join(TableWriter().format_rows(rows)) if objects else if_empty, err=not objects)
+            typer.echo(if_empty, err=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,21 +135,43 @@ def wait_error(problems: Sequence[str], *, discarded: bool = False) -> CommandEr
 
 
 async def wait_unless_blocked(
-    client: Client, zone: Manifest, written: Sequence[Change], operation: str, timeout_s: float
+    client: Client,
+    zone: Manifest,
+    written: Sequence[Change],
+    operation: str,
+    timeout_s: float,
+    *,
+    discard: bool = False,
 ) -> None:
-    """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them."""
+    """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them.
+
+    With `discard`, new RecordSets that are rejected are deleted again.
+    """
 
     def is_blocked(obj: Manifest | None) -> WaitState:
         return WaitState(obj is not None and guard_message(obj) not in ("", guard_message(zone)))
 
+    async def find_block() -> str:
+        """Return the guard's message, or an empty string if there is none or the user cannot watch the Zone."""
+        with suppress(Forbidden):
+            if not is_partial(zone):
+                await wait_for(client, ZONES, [zone], is_blocked, timeout_s)
+                return guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
+        return ""
+
     served = asyncio.create_task(with_progress(wait_for_changes(client, written, timeout_s)))
-    blocked = asyncio.create_task(wait_for(client, ZONES, [zone], is_blocked, timeout_s))
+    blocked = asyncio.create_task(find_block())
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
-        if not served.done() and (message := guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))):
-            raise CommandError(f"the {operation} is saved but needs confirmation\n  {message}")
+        if not served.done() and (message := blocked.result()):
+            reason = message.partition(" To confirm")[0]
+            command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
+            raise CommandError(f"the {operation} is saved but needs confirmation\n  {reason}\n  run `{command}`")
         if problems := await served:
-            raise wait_error(problems)
+            discarded = await discard_rejected(client, written) if discard else []
+            if discarded and len(written) > len(discarded):
+                raise CommandError("\n  ".join([f"the {operation} is saved, except for these records:", *problems]))
+            raise wait_error(problems, discarded=bool(discarded))
     finally:
         served.cancel()
         blocked.cancel()
@@ -221,11 +251,8 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
     connection = flags.connect()
     own = connection.namespace
 
-    async def build(client: Client) -> list[Change]:
+    async def build(client: Client, zone: Manifest) -> list[Change]:
         kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl.removeprefix("\0"))
-        zone = await (
-            get_zone(client, record.zone, own, partial=True) if record.zone else infer_zone(client, record.name, own)
-        )
         namespace = record_namespace(flags.namespace, own, zone)
         force = record.force or flags.prints_manifests_only
         records, glue = await list_records(client, [zone], own), await read_glue(client, zone)
@@ -237,8 +264,8 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
             values = list(old.values)
         return (editor.add if verb == "add" else editor.set)(name, kind, values, ttl_s)
 
-    async def write(client: Client, attempts: int) -> list[Change]:
-        changes = await build(client)
+    async def write(client: Client, zone: Manifest, attempts: int) -> list[Change]:
+        changes = await build(client, zone)
         for each in changes:
             flags.require_namespace(each.record.manifest, str(each.record))
         try:
@@ -246,24 +273,22 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
         except (Conflict, AlreadyExists):
             if attempts == 1:
                 raise
-            return await write(client, attempts - 1)
+            return await write(client, zone, attempts - 1)
 
     async def run(client: Client) -> int:
-        changes = await write(client, MAX_ATTEMPTS)
+        if record.zone:
+            zone = await get_zone(client, record.zone, own, partial=True)
+        else:
+            zone = await infer_zone(client, record.name, own, RecordType.parse(record.kind.upper()))
+        changes = await write(client, zone, MAX_ATTEMPTS)
         if flags.dry_run:
             await _check_plan(Reader(client, own), changes)
         elif flags.wait:
-            await _wait_until_served(client, changes, flags.timeout_s)
+            await wait_unless_blocked(client, zone, changes, "change", flags.timeout_s, discard=len(changes) == 1)
         _report_changes(changes, flags)
         return 0
 
     run_with_client(connection, run)
-
-
-async def _wait_until_served(client: Client, changes: Sequence[Change], timeout_s: float) -> None:
-    if problems := await with_progress(wait_for_changes(client, changes, timeout_s)):
-        discarded = await discard_rejected(client, changes) if len(changes) == 1 else []
-        raise wait_error(problems, discarded=bool(discarded))
 
 
 def _report_changes(changes: Sequence[Change], flags: WriteFlags) -> None:
@@ -305,24 +330,31 @@ def list_command(
     *,
     flags: CommonFlags,
 ) -> None:
-    """List records with their status and what manages them."""
+    """List records with their status and what manages them.
+
+    The table includes the SOA and NS records and the name servers' addresses, which `zone set` changes.
+    """
     connection = flags.connect()
     own = connection.namespace
 
     async def show(client: Client) -> int:
-        wanted_type = parse_type(kind) if kind else None
+        wanted_type = None if kind is None else "SOA" if kind.upper() == "SOA" else parse_type(kind)
         zones, top = await _select_scope(client, own, zone, name)
 
-        def is_selected(record: Record) -> bool:
+        def is_selected(record: Record | ApexRecord, holder: Manifest) -> bool:
             in_subtree = top == APEX or is_at_or_below(record.name, top)
-            in_namespace = all_namespaces or flags.includes(record.manifest)
+            in_namespace = all_namespaces or flags.includes(holder)
             return in_subtree and in_namespace and wanted_type in (None, record.type)
 
-        records = list(filter(is_selected, await list_records(client, zones, own)))
+        listed = await list_records(client, zones, own)
+        records = [each for each in listed if is_selected(each, each.manifest)]
+        # The other formats print API objects, which these records are not.
+        apex = await _list_apex_records(client, zones, listed) if flags.output is OutputFormat.TABLE else []
+        apex = [each for each in apex if is_selected(each, each.zone)]
         for each in filter(is_partial, zones):
             typer.echo(f"warning: you cannot see other teams' records in {each['spec']['domainName']}", err=True)
         if_empty = "no records found; see `dns-api record add --help`"
-        flags.print_list([each.manifest for each in records], list(_record_rows(records)), if_empty)
+        flags.print_list([each.manifest for each in records], list(_record_rows(records, apex)), if_empty)
         return 0
 
     run_with_client(connection, show)
@@ -344,9 +376,24 @@ async def _select_scope(
         return [found], relative_name(name, found)
 
 
-def _record_rows(records: Sequence[Record]) -> Iterator[tuple[str, ...]]:
+async def _list_apex_records(client: Client, zones: Sequence[Manifest], records: Sequence[Record]) -> list[ApexRecord]:
+    members: dict[tuple[str, str], list[Record]] = defaultdict(list)
+    for each in records:
+        members[zone_ref_key(each.manifest)].append(each)
+
+    async def read(zone: Manifest) -> list[ApexRecord]:
+        return await read_apex_records(client, zone, members[ObjectKey.parse(zone)])
+
+    return [each for found in await map_concurrently(read, zones, MAX_CONCURRENT_READS) for each in found]
+
+
+def _record_rows(records: Sequence[Record], apex: Sequence[ApexRecord]) -> Iterator[tuple[str, ...]]:
     yield "NAME", "TYPE", "TTL", "STATUS", "MANAGED BY", "VALUE"
-    for record in records:
-        manager = record.owner.name if record.owner else "-"
-        for value in record.values or [f"alias {record.alias}"]:
+    rows: list[Record | ApexRecord] = [*apex, *records]
+    for record in sorted(rows, key=lambda each: each.fqdn.split(".")[::-1]):  # The sort keeps SOA and NS first.
+        if isinstance(record, ApexRecord):
+            manager, values = record.manager, record.values
+        else:
+            manager, values = record.owner.name if record.owner else "-", record.values or (f"alias {record.alias}",)
+        for value in values:
             yield record.fqdn, record.type, str(record.ttl or "-"), record.status, manager, value

@@ -54,7 +54,11 @@ def glue_of(zone_class: ZoneClass | None, domain: Fqdn) -> Glue:
 
 
 def build_glue(header: ZoneHeader, zone_class: ObjectKey) -> Glue:
-    owner = Owner(f"ZoneClass {zone_class}", "change the name servers there", is_source=True)
+    owner = Owner(
+        f"ZoneClass {zone_class}",
+        f"change it with `dns-api zone set {header.domain_name} --name-server`",
+        is_source=True,
+    )
     glue: dict[tuple[str, str], Record] = {}
     for server in header.name_servers:
         name = relative_to(Fqdn(server.name), header.domain_name)

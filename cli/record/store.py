@@ -12,6 +12,7 @@ from cli.api.conditions import find_condition, is_current
 from cli.api.connection import CommandError
 from cli.output import escape_line
 from cli.record.access import Reader, is_partial
+from cli.record.reverse import classless_name
 from cli.record.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.endpoint import (
@@ -31,6 +32,7 @@ from zonemodel.name import Fqdn, OwnerName, is_at_or_below, owner_fqdn, relative
 from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.rdata import format_rdata
 
+NEEDS_CONFIRMATION: Final = "NeedsConfirmation"
 _TOOLS: Final = {
     "argocd.argoproj.io/tracking-id": "Argo CD",
     "argocd.argoproj.io/instance": "Argo CD",
@@ -91,11 +93,13 @@ def _find_tool(metadata: Mapping[str, Any]) -> str | None:
 
 
 def summarize_status(obj: Mapping[str, Any]) -> str:
-    """Return Programmed, Pending, Deleting, Shared, or the reason why a Zone or RecordSet is not programmed."""
+    """Return Programmed, Pending, Deleting, Shared, NeedsConfirmation or why a Zone or RecordSet is not programmed."""
     if is_partial(obj) and "status" not in obj:
         return "Shared"
     if obj["metadata"].get("deletionTimestamp"):
         return "Deleting"
+    if guard_message(obj):
+        return NEEDS_CONFIRMATION
     for name in ("Accepted", "Programmed"):
         condition = find_condition(obj, name)
         if condition is None or not is_current(obj, condition):
@@ -105,7 +109,7 @@ def summarize_status(obj: Mapping[str, Any]) -> str:
     return "Programmed"
 
 
-def guard_message(zone: Manifest) -> str:
+def guard_message(zone: Mapping[str, Any]) -> str:
     """Return the message of the change guard, or an empty string if it does not block the Zone."""
     message = str((find_condition(zone, "Programmed") or {}).get("message", ""))
     return message if CONFIRM_CHANGE in message else ""
@@ -220,10 +224,12 @@ async def _access_hint(client: Client) -> str:
     return "\n  you cannot list all Zones; specify another team's zone as NAMESPACE/NAME"
 
 
-async def infer_zone(client: Client, text: str, namespace: str) -> Manifest:
+async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> Manifest:
     """Find the Zone with the longest domain that contains a name or address. Raises InputError."""
     name, zones = parse_name(text), await Reader(client, namespace).list_zones()
-    zones = [each for each in zones if is_at_or_below(name, each["spec"]["domainName"])]
+    # An address has its PTR record in an RFC 2317 zone, but the CNAME that leads there belongs in the parent.
+    classless = [each for each in zones if kind != "CNAME" and classless_name(text, each["spec"]["domainName"])]
+    zones = classless + [each for each in zones if is_at_or_below(name, each["spec"]["domainName"])]
     # Another tenant must not be able to attract records by declaring a Zone that is refused.
     zones = [each for each in zones if each["metadata"]["namespace"] == namespace or not _is_refused(each)] or zones
     domains = [each["spec"]["domainName"] for each in zones]
@@ -255,7 +261,8 @@ def record_namespace(selected: str | None, of_context: str, zone: Manifest) -> s
 
 def relative_name(text: str, zone: Manifest) -> OwnerName:
     """Convert a full name, a relative name or an address to a RecordSet's `spec.name`. Raises InputError."""
-    name, domain = parse_name(text), zone["spec"]["domainName"]
+    domain = zone["spec"]["domainName"]
+    name = classless_name(text, domain) or parse_name(text)
     owner = relative_to(Fqdn(name), domain)
     if owner is None and (text.strip().endswith(".") or name.endswith(REVERSE_SUFFIXES)):
         raise InputError("name", f"{name} is outside the zone {domain}; choose another name or zone")

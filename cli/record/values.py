@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_address
 from typing import Final
 
 import dns.exception
@@ -13,6 +13,7 @@ import dns.ttl
 import idna
 
 from cli.api.connection import CommandError
+from cli.record.reverse import reverse_zones
 from zonemodel.name import APEX, validate_domain_name
 from zonemodel.records import MAX_TTL_S, RecordType
 from zonemodel.records.rdata import parse_rdata
@@ -32,7 +33,7 @@ EXAMPLES: Final = {
 
 
 class InputError(CommandError):
-    """Invalid input. `field` is zone, name, type, ttl or values."""
+    """Invalid input. `field` is the form field that has it, such as zone, name, type, ttl or values."""
 
     def __init__(self, field: str, message: str) -> None:
         super().__init__(message)
@@ -52,22 +53,24 @@ def parse_name(text: str) -> str:
 
 def parse_domain(text: str) -> str:
     """Return the domain of a zone. A network such as 192.0.2.0/24 becomes its reverse zone."""
-    try:
-        network = ip_network(text, strict=False)
-    except ValueError:
-        if error := validate_domain_name(domain := parse_name(text)):
-            raise InputError("zone", f"the domain {text!r} {error}") from None
-        return domain
-    bits = 8 if network.version == 4 else 4
-    host_labels, rest = divmod(network.max_prefixlen - network.prefixlen, bits)
-    if rest or "/" not in text:
-        raise InputError("zone", f"{text} needs a prefix length that is a multiple of {bits}; or give the .arpa name")
-    return network.network_address.reverse_pointer.split(".", host_labels)[-1]
+    zones = reverse_zones(text)
+    if len(zones) > 1:
+        raise InputError("zone", f"{text} has {len(zones)} reverse zones; choose one from {zones[0]} to {zones[-1]}")
+    if zones:
+        return zones[0]
+    domain = parse_name(text)
+    if domain.endswith(REVERSE_SUFFIXES) and "arpa" not in text.lower():
+        raise InputError("zone", f"{text} is an address; give a domain, or a network such as 192.0.2.0/24")
+    if error := validate_domain_name(domain):
+        raise InputError("zone", f"the domain {text!r} {error}")
+    return domain
 
 
 def parse_type(text: str) -> RecordType:
     if (kind := RecordType.parse(text.strip().upper())) is None:
-        hint = "set it in the ZoneClass" if text.upper() == "SOA" else "use a type such as A, AAAA, CNAME, MX or TXT"
+        if text.strip().upper() == "SOA":
+            raise InputError("type", "the SOA record is a setting of the zone; see `dns-api zone set --help`")
+        hint = "use a type such as A, AAAA, CNAME, MX or TXT"
         raise InputError("type", f"unsupported record type {text!r}; {hint}")
     return kind
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import fields, replace
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final, get_type_hints
 
 import typer
 import uvloop
 
 from cli.flags import parse_address, with_option_groups
+from cli.run.help_sections import sectioned_command
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import (
     ProviderFactory,
@@ -20,6 +21,7 @@ from cli.run.manager_options import (
 from cli.run.process import flatten_exceptions, tune_gc
 from cli.run.server import ServerOptions, parse_addresses
 from controllers.apps.registry import AppsConfig
+from controllers.registry import REGISTRATIONS
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
 from server.process import STARTUP_ERRORS, raise_open_file_limit
@@ -33,8 +35,42 @@ from standalone.up.web_console import DEFAULT_PORT
 EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, TimeoutError)
 
 
+_COMMON, _CONSOLE, _PROVIDERS, _SOURCES = "Common options", "Web console", "Providers", "Records from sources"
+_OTHER: Final = "Other options"
+_COMMON_OPTIONS: Final = frozenset({"dns", "data_dir", "manifests", "prune", "demo", "api", "log_level", "help"})
+_SERVER_SECTIONS: Final = {
+    "transfers": "Zone transfers",
+    "listeners": "Name server listeners",
+    "zones": "Zone files",
+    "answers": "Answers",
+    "identity": "Answers",
+    "limits": "Limits",
+    "logging": "Logging",
+}
+"""The section for each group of ServerOptions."""
+
+
+def _section_of(option: str) -> str:
+    if option in _COMMON_OPTIONS:
+        return _COMMON
+    if option.startswith("console"):
+        return _CONSOLE
+    if option == "log_format":
+        return _SERVER_SECTIONS["logging"]
+    if option.startswith(tuple(f"{each.name}_" for each in REGISTRATIONS)):
+        return _PROVIDERS
+    if option.startswith(("endpoint_", "ingress_")) or option.endswith("_source_enabled"):
+        return _SOURCES
+    groups = get_type_hints(ServerOptions)
+    for group, title in _SERVER_SECTIONS.items():
+        if any(field.name == option for field in fields(groups[group])):
+            return title
+    return _OTHER
+
+
 def register(app: typer.Typer) -> None:
-    app.command("up")(with_option_groups(with_up_options(up_command)))
+    titles = (_COMMON, _CONSOLE, _PROVIDERS, _SOURCES, *_SERVER_SECTIONS.values(), _OTHER)
+    app.command("up", cls=sectioned_command(titles, _section_of))(with_option_groups(with_up_options(up_command)))
 
 
 def up_command(

@@ -7,19 +7,22 @@ import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any, Final
 
 import typer
 
-from cli.api.connection import CommandError, ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
+from cli.api.connection import ContextOption, KubeconfigOption, NamespaceOption, connect, run_with_client
 from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
 from cli.flags import parse_duration, with_option_groups
 from cli.ownership.command import CLOUDFLARE_TOKEN_ENV, CLOUDFLARE_URL_ENV
 from cli.record.access import Reader
+from cli.record.store import get_zone
 from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
 from cli.zone.apply import EXIT_SKIPPED, ImportOptions, apply_import
+from cli.zone.approval_command import confirm_command
+from cli.zone.arguments import ZONE_HELP
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.eviction_command import evict_command
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
@@ -36,10 +39,10 @@ from cli.zone.importer import (
 from cli.zone.lifecycle import ZoneRequest
 from cli.zone.lifecycle_command import create_command, delete_command, list_command, undelete_command
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests
+from cli.zone.settings_command import set_command, show_command
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
-from controllers.core.providercontract.field import is_subdomain
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey, ResourceRef
@@ -65,10 +68,8 @@ def read_zone_objects(query: ZoneQuery) -> list[Manifest]:
     found: list[Manifest] = []
 
     async def read(client: Client) -> int:
-        try:
-            found.extend(await gather(client, query.name, query.namespace or connection.namespace))
-        except NotFound as error:
-            raise CommandError(f"Zone {query.namespace or connection.namespace}/{query.name} does not exist") from error
+        key = ObjectKey.parse(await get_zone(client, query.name, query.namespace or connection.namespace))
+        found.extend(await gather(client, key.name, key.namespace))
         for line in missing_settings(found):
             typer.echo(f"warning: skipped {line}", err=True)
         return 0
@@ -142,10 +143,15 @@ def register(app: typer.Typer) -> None:
 
 def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
     """Build the command group. `export` calls `read_objects` when no manifest files are given."""
-    commands = typer.Typer(name="zone", help="Create, list, import, export and roll back zones.", no_args_is_help=True)
+    commands = typer.Typer(
+        name="zone", help="Create, configure, import, export and roll back zones.", no_args_is_help=True
+    )
     for name, command in (
         ("create", create_command),
         ("list", list_command),
+        ("show", show_command),
+        ("set", set_command),
+        ("confirm", confirm_command),
         ("delete", delete_command),
         ("undelete", undelete_command),
     ):
@@ -160,13 +166,11 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
         sources: Annotated[
             list[str] | None,
             typer.Argument(
-                help="Manifest files or directories, or - for standard input. Default: read from the API server.",
-                metavar="FILE|DIR|-",
+                help=f"{ZONE_HELP} Or manifest files or directories, or - for standard input.",
+                metavar="ZONE|FILE|DIR|-",
             ),
         ] = None,
-        zone: Annotated[
-            str | None, typer.Option(help="Name of the Zone. Required unless the manifests contain exactly one.")
-        ] = None,
+        zone: Annotated[str | None, typer.Option(help="Zone to export, if the manifests contain several.")] = None,
         namespace: NamespaceOption = None,
         name_server: Annotated[
             list[str] | None, typer.Option(help="Override the zone's name servers. Repeatable.")
@@ -181,13 +185,15 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
         kubeconfig: KubeconfigOption = None,
         context: ContextOption = None,
     ) -> None:
+        if sources and not zone and _names_a_zone(sources):
+            zone, sources = sources[0], None
         options = ExportOptions(zone, namespace, tuple(name_server or ()), serial)
         with _exit_on_error():
-            if sources and not zone and not (first := Path(sources[0])).exists() and is_subdomain(str(first)):
-                raise ManifestError(
-                    f"the file {first} does not exist; to export a Zone from the API server, use --zone NAME"
-                )
-            manifests = load_manifests(sources) if sources else _read_api(options, kubeconfig, context, read_objects)
+            if sources:
+                manifests: Sequence[Manifest] = load_manifests(sources)
+            else:
+                manifests = _read_api(options, kubeconfig, context, read_objects)
+                options = replace(options, zone_name=None, namespace=None)  # They contain only that Zone.
             result = export_zone(manifests, options, int(time.time()))
             _write(format_zone_file(result.zone), output)
         for line in result.skipped:
@@ -387,11 +393,18 @@ def _import_options(flags: ApplyFlags, namespace: str, *, limit: int | None, str
     return ImportOptions(limit, strict, flags.prune, flags.dry_run, parse_duration(flags.timeout, "--timeout"), verify)
 
 
+def _names_a_zone(arguments: Sequence[str]) -> bool:
+    """Return whether the arguments of `export` are a zone rather than manifests."""
+    first = arguments[0]
+    is_path = first == "-" or first.endswith((".yaml", ".yml", ".json", "/")) or first.startswith(("/", "."))
+    return len(arguments) == 1 and not is_path and not Path(first).exists()
+
+
 def _read_api(
     options: ExportOptions, kubeconfig: Path | None, context: str | None, read_objects: ReadObjects
 ) -> Sequence[Manifest]:
     if options.zone_name is None:
-        raise typer.BadParameter("specify manifest files, or --zone to read from the API server", param_hint="FILE")
+        raise typer.BadParameter("give a zone, or manifest files", param_hint="ZONE|FILE")
     return read_objects(ZoneQuery(options.zone_name, options.namespace, kubeconfig, context))
 
 

@@ -9,6 +9,7 @@ import typer
 from cli.api.connection import CommandError, run_with_client
 from cli.record.command import WriteFlags, wait_error, with_progress
 from cli.record.store import get_zone
+from cli.zone.arguments import ZoneArgument, require_confirmation
 from cli.zone.eviction import (
     describe_eviction,
     evictions_of,
@@ -17,7 +18,6 @@ from cli.zone.eviction import (
     set_eviction,
     wait_until_evicted,
 )
-from cli.zone.history_command import ZoneArgument, require_confirmation
 from cli.zone.manifests import Manifest
 from controllers.api.zone import Eviction
 from controllers.api.zone_unit import UnitRecordSet

@@ -14,7 +14,8 @@ from operator import xor
 from typing import Final
 
 from cli.api.connection import CommandError
-from cli.record.changes import Change, apply_changes
+from cli.record.access import Reader
+from cli.record.changes import REPLACEMENT_TIMEOUT_S, Change, apply_changes, plan_changes, wait_for_changes
 from cli.record.glue import Glue, read_glue
 from cli.record.store import Record, find_owner, guard_message
 from cli.zone.manifests import Manifest, zone_ref_key
@@ -34,6 +35,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey, ObjectMeta
+from zonemodel.hostname import hostnames_of
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn
 
@@ -111,6 +113,20 @@ def format_content(kind: str, content: Content | None) -> list[str]:
     return [f"{record.ttl or '-'} {value}" for value in (*record.values, *options)]
 
 
+def select_revisions(revisions: Sequence[Revision], name: str | None = None, *, manual: bool = False) -> list[Revision]:
+    """Return the revisions with only their changes to `name` and, if `manual`, without those of sources and keys.
+
+    An incomplete revision is kept, since it may have had such changes.
+    """
+    selected = []
+    for revision in revisions:
+        at_name = (change for change in revision.changes if name in (None, change.name))
+        changes = tuple(change for change in at_name if not (manual and change.source))
+        if changes or revision.incomplete:
+            selected.append(revision.model_copy(update={"changes": changes}))
+    return selected
+
+
 async def read_history(client: Client, zone: ObjectKey) -> History:
     """Read a Zone's history, waiting a few seconds for changes that are not recorded yet."""
     meta = ObjectMeta.parse(await client.get(ZONES, **zone._asdict()))
@@ -165,7 +181,47 @@ async def plan_rollback(client: Client, zone: ObjectKey, to: int | None) -> Roll
         f"namespace {namespace} is not rolled back, because its changes up to revision {number} are no longer stored"
         for namespace, number in trimmed.items()
     ]
-    return replace(planner.finish(), warnings=warnings)
+    plan = replace(planner.finish(), warnings=warnings)
+    is_shared = any(key.namespace != zone.namespace for key in (*targets, *history.items))
+    return await _skip_rejected(client, zone, plan) if is_shared else plan
+
+
+async def _skip_rejected(client: Client, zone: ObjectKey, plan: RollbackPlan) -> RollbackPlan:
+    """Skip the steps that the manager would reject, for example because another tenant now has the hostname."""
+    report = None
+    with suppress(Forbidden):
+        if first := split_phases(plan.writes)[0]:
+            report = await plan_changes(Reader(client, zone.namespace), first)
+    predicted = [each for result in report.plan.zones for each in result.record_sets] if report else []
+    reasons = {each.key: each.result.message for each in predicted if each.result and each.result.status == "False"}
+    result = replace(plan, steps=[], writes=[], skipped=list(plan.skipped))
+    for step, write in zip(plan.steps, plan.writes, strict=True):
+        if write.new and write.new.key in reasons:
+            result.skipped.append(Step(step.change, reasons[write.new.key]))
+        else:
+            result.steps.append(step)
+            result.writes.append(write)
+    return result
+
+
+def split_phases(writes: Sequence[Change]) -> tuple[list[Change], list[Change]]:
+    """Return the writes that come first, and those that must wait for them.
+
+    The Zone's namespace can add records to a tenant's hostname, but not the other way around.
+    """
+    created = [each for each in writes if not each.old]
+    of_tenants = {name for each in created if not _is_of_zone_owner(each) for name in _hostnames(each)}
+    late = [each for each in created if _is_of_zone_owner(each) and not of_tenants.isdisjoint(_hostnames(each))]
+    late_keys = {each.record.key for each in late}
+    return [each for each in writes if each.record.key not in late_keys], late
+
+
+def _is_of_zone_owner(change: Change) -> bool:
+    return change.record.key.namespace == zone_ref_key(change.record.manifest)[0]
+
+
+def _hostnames(change: Change) -> tuple[str, ...]:
+    return hostnames_of(change.record.name, change.record.type)
 
 
 def _select_revision(history: History, zone: Manifest, requested: int | None) -> int:
@@ -270,4 +326,8 @@ class _Planner:
 async def apply_rollback(client: Client, plan: RollbackPlan) -> list[Change]:
     """Write the RecordSets of a plan, as `apply_changes` does."""
     # Updates and deletions are adjacent, so that the change guard counts them together.
-    return await apply_changes(client, sorted(plan.writes, key=lambda each: each.old is not None), FIELD_MANAGER)
+    first, late = split_phases(sorted(plan.writes, key=lambda each: each.old is not None))
+    written = await apply_changes(client, first, FIELD_MANAGER)
+    if late:
+        await wait_for_changes(client, [each for each in written if not each.old], REPLACEMENT_TIMEOUT_S)
+    return written + await apply_changes(client, late, FIELD_MANAGER)

@@ -15,6 +15,7 @@ from cli.output import escape_line
 from cli.record.command import CommonFlags, WriteFlags, wait_unless_blocked
 from cli.record.store import get_zone, relative_name
 from cli.table import TableWriter
+from cli.zone.arguments import YesOption, ZoneArgument, require_confirmation
 from cli.zone.history import (
     History,
     RollbackPlan,
@@ -22,6 +23,7 @@ from cli.zone.history import (
     format_content,
     plan_rollback,
     read_history,
+    select_revisions,
 )
 from cli.zone.manifests import Manifest
 from controllers.api.zone_history import RecordChange, Revision
@@ -31,13 +33,14 @@ from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, utc_now
 from zonemodel.name import OwnerName, owner_fqdn
 
-ZoneArgument = Annotated[str, typer.Argument(metavar="[NAMESPACE/]ZONE", help="Domain or name of the Zone.")]
-
 
 def history_command(
     zone: ZoneArgument,
     flags: CommonFlags,
     name: Annotated[str | None, typer.Option(help="Show only the changes to this name.")] = None,
+    hide_automated: Annotated[
+        bool, typer.Option("--hide-automated", help="Hide the changes of sources, update keys and DNSSEC signing.")
+    ] = False,
     limit: Annotated[int, typer.Option(min=0, help="Number of revisions to show. 0 shows all.")] = 20,
 ) -> None:
     """Show the recent changes to a zone's records, oldest first."""
@@ -46,7 +49,8 @@ def history_command(
     async def show(client: Client) -> int:
         manifest = await get_zone(client, zone, connection.namespace)
         history = await read_history(client, ObjectKey.parse(manifest))
-        matches = _select_revisions(history.revisions, relative_name(name, manifest) if name else None)
+        owner = relative_name(name, manifest) if name else None
+        matches = select_revisions(history.revisions, owner, manual=hide_automated)
         shown = matches[-limit:] if limit else matches
         if flags.output is not OutputFormat.TABLE:
             revisions = [each.dump() for each in shown]
@@ -64,16 +68,6 @@ def history_command(
         return 0
 
     run_with_client(connection, show)
-
-
-def _select_revisions(revisions: Sequence[Revision], name: OwnerName | None) -> list[Revision]:
-    """Return the revisions with only their changes to `name`. An incomplete one is kept, since it may have had some."""
-    selected = []
-    for revision in revisions:
-        changes = tuple(change for change in revision.changes if name in (None, change.name))
-        if changes or revision.incomplete:
-            selected.append(revision.model_copy(update={"changes": changes}))
-    return selected
 
 
 def _history_rows(revisions: Sequence[Revision], zone: Manifest) -> Iterator[tuple[str, ...]]:
@@ -97,7 +91,7 @@ def rollback_command(
             help="State to restore, such as 12, 30m or 2026-05-01T08:00Z. Default: undo the latest revision.",
         ),
     ] = None,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Apply the plan without asking.")] = False,
+    yes: YesOption = False,
 ) -> None:
     """Restore a zone's records to an earlier revision, after showing a plan.
 
@@ -127,24 +121,13 @@ def rollback_command(
     run_with_client(connection, lambda client: _apply(client, manifest, plan, flags))
 
 
-def require_confirmation() -> None:
-    """Exit unless the user confirms the printed plan. Call this outside the event loop, so that Ctrl-C interrupts it."""
-    try:
-        confirmed = typer.confirm("Apply this plan?", err=True)
-    except typer.Abort:
-        confirmed = False
-    if not confirmed:
-        typer.echo("Nothing was changed. Use --yes to apply the plan without a prompt.", err=True)
-        raise typer.Exit(1)
-
-
 async def _apply(client: Client, zone: Manifest, plan: RollbackPlan, flags: WriteFlags) -> int:
     try:
         written = await apply_rollback(client, plan)
     except (AlreadyExists, Conflict) as error:
         raise CommandError(f"a record changed after the plan was made; retry with --to {plan.revision}") from error
     if flags.wait:
-        await wait_unless_blocked(client, zone, written, "rollback", flags.timeout_s)
+        await wait_unless_blocked(client, zone, written, "rollback", flags.timeout_s, discard=True)
     flags.report(
         f"{zone['spec']['domainName']} {'rolled' if flags.wait else 'is rolling'} back to revision {plan.revision}"
     )

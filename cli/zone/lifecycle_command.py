@@ -3,40 +3,45 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Container
+from functools import partial
 from typing import Annotated, Final
 
 import typer
 
-from cli.api.conditions import DeletionGoal, WaitState
+from cli.api.conditions import WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, run_with_client
 from cli.backup import dnssec_status
 from cli.record.access import Reader, is_partial
-from cli.record.changes import Change, apply_changes, is_rejected, is_served, wait_for
+from cli.record.changes import is_rejected, is_served, wait_for
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
-from cli.record.store import Record, find_owner, get_zone, list_records, summarize_status
+from cli.record.reverse import reverse_zones
+from cli.record.store import (
+    get_zone,
+    guard_message,
+    list_records,
+    summarize_status,
+)
 from cli.record.values import parse_domain
+from cli.zone.arguments import WholeClassOption, ZoneArgument, require_confirmation
+from cli.zone.deletion import Deletion, check_deletion, delete_zone, finish_deletion
 from cli.zone.lifecycle import (
     ZoneRequest,
     build_zone,
     create_zone,
-    delete_dedicated_class,
     parse_provider,
-    zones_of_class,
 )
 from cli.zone.manifests import Manifest, class_key, zone_ref_key
-from cli.zone.undelete import annotate_zone, undelete_zone
-from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONE_CLASSES, ZONES
-from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
+from cli.zone.setting import DNSSEC
+from cli.zone.settings import apply_settings, check_settings, is_disabling, is_signed, plan_settings
+from cli.zone.settings_command import require_allowed
+from cli.zone.undelete import undelete_zone
+from controllers.api.group import ZONES
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from zonemodel.name import Fqdn, ancestors
 
-ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="Domain, network or [NAMESPACE/]NAME of the Zone.")]
-WholeClassOption = Annotated[
-    bool, typer.Option("--whole-class", help="Also change the other Zones that use the same ZoneClass.")
-]
 HEADER: Final = ("DOMAIN", "NAMESPACE", "PROVIDER", "CLASS", "RECORD SETS", "DNSSEC", "STATUS")
 
 
@@ -59,6 +64,9 @@ def create_command(
         ),
     ] = "",
     dnssec: Annotated[bool, typer.Option("--dnssec", help="Sign the zone.")] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="Do not ask if a network needs several reverse zones.")
+    ] = False,
     *,
     flags: WriteFlags,
 ) -> None:
@@ -71,8 +79,9 @@ def create_command(
     if provider and not zone_class:
         raise typer.BadParameter("requires --zone-class", param_hint="--provider")
     connection = flags.connect()
+    names = _offer_reverse_zones(name, flags, ask=not yes and not flags.dry_run)
 
-    async def create(client: Client) -> int:
+    async def create(client: Client, name: str) -> int:
         request = ZoneRequest(
             Fqdn(parse_domain(name)),
             connection.namespace,
@@ -89,7 +98,19 @@ def create_command(
         await _create(client, request, {each["spec"]["domainName"] for each in zones}, flags)
         return 0
 
-    run_with_client(connection, create)
+    for each in names:
+        run_with_client(connection, partial(create, name=each))
+
+
+def _offer_reverse_zones(name: str, flags: WriteFlags, *, ask: bool) -> list[str]:
+    """Return the zones to create: several for a network such as a /22, and otherwise `name` itself."""
+    zones = reverse_zones(name)
+    if len(zones) < 2:
+        return [name]
+    flags.report("\n  ".join([f"{name} needs {len(zones)} reverse zones:", *zones]))
+    if ask:
+        require_confirmation("Create them?")
+    return zones
 
 
 async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest, flags: WriteFlags) -> None:
@@ -98,7 +119,7 @@ async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest
     if request.dnssec:
         raise CommandError(f"{exists}; to change it, run `dns-api dnssec enable {request.domain}`")
     if request.zone_class or request.name_servers:
-        raise CommandError(f"{exists}; to change it, edit ZoneClass {class_key(zone)}")
+        raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`")
     flags.report(exists)
     if flags.wait and not flags.dry_run:
         if problems := await with_progress(wait_for(client, ZONES, [zone], is_served, flags.timeout_s)):
@@ -114,7 +135,7 @@ async def _create(client: Client, request: ZoneRequest, other_domains: Container
     new = "the new " if len(manifests) > 1 else ""
     flags.report(f"{verb} Zone {ObjectKey.parse(zone)} with {new}ZoneClass {class_key(zone)}")
     if flags.wait and not flags.dry_run:
-        zone = await wait_for_new_zone(client, zone, _is_signed if request.dnssec else is_served, flags.timeout_s)
+        zone = await wait_for_new_zone(client, zone, is_signed if request.dnssec else is_served, flags.timeout_s)
         parent = next((each for each in ancestors(request.domain) if each in other_domains), None)
         _report_served(zone, flags, parent)
     flags.print_manifests(manifests)
@@ -129,7 +150,8 @@ async def wait_for_new_zone(
     if not problems:
         return zone
     if is_rejected(zone):
-        await _delete(client, zone, WriteFlags(timeout=f"{timeout_s:f}"))
+        await delete_zone(client, Deletion(zone))
+        problems += await finish_deletion(client, zone, timeout_s)
     raise wait_error(problems, discarded=is_rejected(zone))
 
 
@@ -160,6 +182,10 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             state = str(counts[key]), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
             rows.append((spec["domainName"], key.namespace, *setup, *state))
         flags.print_list(zones, [HEADER, *sorted(rows)], "no zones found; create one with `dns-api zone create DOMAIN`")
+        for zone in zones:
+            if guard_message(zone):
+                command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
+                typer.echo(f"a change to {zone['spec']['domainName']} needs confirmation; run `{command}`", err=True)
         return 0
 
     run_with_client(connection, show)
@@ -167,52 +193,46 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
 
 def delete_command(
     name: ZoneArgument,
-    with_records: Annotated[bool, typer.Option("--with-records", help="Also delete all of its records.")] = False,
+    with_records: Annotated[
+        bool, typer.Option("--with-records", "--yes", "-y", help="Delete its records too, without asking.")
+    ] = False,
     force: ForceOption = False,
     *,
     flags: WriteFlags,
 ) -> None:
-    """Delete a zone.
+    """Delete a zone. If it has records, ask first.
 
     The ZoneClass that `zone create` made for it is deleted too, unless you set --no-wait.
     """
     connection = flags.connect()
-    namespace = connection.namespace
+    planned: list[Deletion] = []
 
-    async def delete(client: Client) -> int:
-        zone = await get_zone(client, name, namespace)
-        subject, records = f"zone {zone['spec']['domainName']}", await list_records(client, [zone], namespace)
-        flags.require_namespace(zone, subject)
-        for label, owner in [(subject, find_owner(zone)), *((str(each), each.owner) for each in records)]:
-            if owner:
-                owner.require_editable(label, force)
-        content = pluralize(len(records), "record set")
-        if records and not with_records:
-            raise CommandError(f"{subject} has {content}; to delete everything, add --with-records")
-        await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
-        for each in {each.key.namespace: each for each in records}.values():
-            await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
-        if not flags.dry_run:
-            await _delete(client, zone, flags, records)
-        verb = "would delete" if flags.dry_run else "deleted" if flags.wait else "deleting"
-        flags.report(f"{verb} {subject} and {content}")
-        flags.print_manifests([])
+    async def prepare(client: Client) -> int:
+        zone = await get_zone(client, name, connection.namespace)
+        planned.append(Deletion(zone, await list_records(client, [zone], connection.namespace)))
+        flags.require_namespace(zone, planned[0].subject)
+        await check_deletion(client, planned[0], force=force)
         return 0
 
-    run_with_client(connection, delete)
-
-
-async def _delete(client: Client, zone: Manifest, flags: WriteFlags, records: Sequence[Record] = ()) -> None:
-    """Delete the Zone before its records, because the change guard would otherwise block them."""
-    await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
-    if records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
-        await annotate_zone(client, zone, CONFIRM_CHANGE)
-    for each in records:
-        await apply_changes(client, [Change(each, None)])
-    if flags.wait:
-        if problems := await with_progress(wait_for(client, ZONES, [zone], DeletionGoal().evaluate, flags.timeout_s)):
+    async def delete(client: Client) -> int:
+        await delete_zone(client, deletion)
+        if flags.wait and (problems := await with_progress(finish_deletion(client, deletion.zone, flags.timeout_s))):
             raise wait_error(problems)
-        await delete_dedicated_class(client, zone)
+        return 0
+
+    run_with_client(connection, prepare)
+    (deletion,) = planned
+    content = f"{deletion.subject} and {pluralize(len(deletion.records), 'record set')}"
+    for warning in deletion.warnings:
+        typer.echo(f"warning: {warning}", err=True)
+    if flags.dry_run:
+        flags.report(f"would delete {content}")
+    else:
+        if deletion.records and not with_records:
+            require_confirmation(f"Delete {content}? This cannot be undone.", "--with-records")
+        run_with_client(connection, delete)
+        flags.report(f"{'deleted' if flags.wait else 'deleting'} {content}")
+    flags.print_manifests([])
 
 
 def undelete_command(name: ZoneArgument, *, flags: WriteFlags) -> None:
@@ -256,22 +276,15 @@ def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: boo
     async def run(client: Client) -> int:
         zone = await get_zone(client, name, connection.namespace)
         flags.require_namespace(zone, f"zone {name}")
-        if (provider := zone["spec"]["provider"]["name"]) != HOSTED:
-            raise CommandError(f"zone {name} uses {provider}; dns-api signs only hosted zones, so ask that provider")
-        key = class_key(zone)
-        found = await client.get(ZONE_CLASSES, **key._asdict())
-        if found["spec"]["parameters"].get("dnssec", {}).get("enabled", False) != enabled:
-            if (owner := find_owner(found)) and not flags.dry_run:
-                owner.require_editable(f"ZoneClass {key}", force)
-            if not whole_class and len(zones := await zones_of_class(client, found)) > 1:
-                names = ", ".join(each["spec"]["domainName"] for each in zones)
-                raise CommandError(f"ZoneClass {key} sets DNSSEC for {names}; to change them all, add --whole-class")
-            patch = {"spec": {"parameters": {"dnssec": {"enabled": enabled}}}}
-            found = await client.patch_merge(ZONE_CLASSES, patch, **key._asdict(), dry_run=flags.dry_run)
+        (plan,) = await plan_settings(client, [zone], {DNSSEC.name: ["on" if enabled else "off"]})
+        require_allowed(plan, whole_class=whole_class, force=force or flags.dry_run)
+        key, found = plan.key, await check_settings(client, plan)
+        if not flags.dry_run:
+            await apply_settings(client, plan)
         verb = "would be" if flags.dry_run else "is"
         flags.report(f"DNSSEC {verb} {'enabled' if enabled else 'disabled'} in ZoneClass {key}")
         if flags.wait and not flags.dry_run:
-            check = _is_signed if enabled else _is_disabling
+            check = is_signed if enabled else is_disabling
             if problems := await with_progress(wait_for(client, ZONES, [zone], check, flags.timeout_s)):
                 raise wait_error(problems)
             _report_dnssec(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()), flags)
@@ -279,20 +292,6 @@ def _set_dnssec(name: str, flags: WriteFlags, *, enabled: bool, whole_class: boo
         return 0
 
     run_with_client(connection, run)
-
-
-def _is_signed(zone: Manifest | None) -> WaitState:
-    status, state = dnssec_status(zone or {}), is_served(zone)
-    if status.get("phase") == "Error":
-        return WaitState(False, status["nextAction"], terminal=True)
-    # The first step gets its time when every name server has the signed zone.
-    pending = _is_disabling(zone).reached or (status["phase"] == "Signing" and not status.get("nextActionTime"))
-    return WaitState(not pending, status.get("nextAction", "not signed yet")) if state.reached else state
-
-
-def _is_disabling(zone: Manifest | None) -> WaitState:
-    status = dnssec_status(zone or {})
-    return WaitState(status.get("phase") in (None, "Disabling"), status.get("nextAction", ""))
 
 
 def _report_dnssec(zone: Manifest, flags: WriteFlags) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import stat
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -20,6 +21,8 @@ from kube.transport import WarningHandler
 UP_CONTEXT: Final = "dns-api-up"
 """The `--context` value that selects the local process."""
 DEFAULT_KUBECONFIG: Final = Path(".dns-api/kubeconfig")
+SERVICE_KUBECONFIG: Final = Path("/var/lib/dns-api/kubeconfig")
+"""Where the documented systemd unit and the container image keep it. Only root can create that directory."""
 
 
 def _directory() -> Path:
@@ -83,9 +86,22 @@ def select_files(kubeconfig: Path | None, context: str | None, warn: WarningHand
         choices = "".join(f"\n  --kubeconfig {each}" for each in running)
         raise ConfigError(f"several `dns-api up` processes are running; select one with:{choices}")
     if not running:
-        problem = "no local server found" if context else "no API server configured in KUBECONFIG or ~/.kube/config"
-        raise ConfigError(f"{problem}\n  start a local server with `dns-api up`, or set --kubeconfig")
+        return _find_service(context)
     return KubeconfigFiles((running[0],), f"{running[0]} from `dns-api up`", discovered=True)
+
+
+def _find_service(context: str | None) -> KubeconfigFiles:
+    """Return the kubeconfig of a `dns-api up` that runs as another user. Raises ConfigError."""
+    with suppress(OSError):
+        status = SERVICE_KUBECONFIG.lstat()
+        if stat.S_ISREG(status.st_mode) and not status.st_mode & 0o022 and os.access(SERVICE_KUBECONFIG, os.R_OK):
+            origin = f"{SERVICE_KUBECONFIG} from `dns-api up`"
+            return KubeconfigFiles((SERVICE_KUBECONFIG,), origin, discovered=True, of_service=True)
+    problem = "no local server found" if context else "no API server configured in KUBECONFIG or ~/.kube/config"
+    fix = "start a local server with `dns-api up`, or set --kubeconfig"
+    if os.path.lexists(SERVICE_KUBECONFIG.parent):
+        fix = f"to use the service in {SERVICE_KUBECONFIG.parent}, run the command as root; or {fix}"
+    raise ConfigError(f"{problem}\n  {fix}")
 
 
 def selection_flag(kubeconfig: Path) -> list[str]:

@@ -11,6 +11,7 @@ import pytest
 
 from kube.config import KubeconfigFiles, read_context
 from kube.errors import ConfigError
+from standalone.up import instances
 from standalone.up.instances import DEFAULT_KUBECONFIG, UP_CONTEXT, register_instance, select_files, selection_flag
 from tests.cli.command import Cli, spawn
 from tests.cli.test_connection import kubeconfig
@@ -82,3 +83,21 @@ def test_discovered_file_cannot_run_a_program() -> None:
     path = kubeconfig(DEFAULT_KUBECONFIG, users=[{"name": "u", "user": {"exec": {"command": "false"}}}])
     with pytest.raises(ConfigError, match="more than a server and token"):
         read_context(KubeconfigFiles((path,), "local", discovered=True), None)
+
+
+def test_system_service_is_the_last_resort(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    kubeconfig = tmp_path / "service" / "kubeconfig"
+    monkeypatch.setattr(instances, "SERVICE_KUBECONFIG", kubeconfig)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ConfigError, match="\n  start a local server"):
+        instances.select_files(None, UP_CONTEXT, print)
+    kubeconfig.parent.mkdir()
+    kubeconfig.touch()
+    kubeconfig.chmod(0o666)
+    with pytest.raises(ConfigError, match="as root"):
+        instances.select_files(None, UP_CONTEXT, print)
+    kubeconfig.chmod(0o600)
+    files = instances.select_files(None, UP_CONTEXT, print)
+    assert files is not None
+    assert (files.paths, files.discovered) == ((kubeconfig,), True)

@@ -76,8 +76,11 @@ def test_existing_values_keep_their_case() -> None:
 def test_networks_become_reverse_zones() -> None:
     assert parse_domain("192.0.2.0/24") == "2.0.192.in-addr.arpa"
     assert parse_domain("2001:db8::/32") == "8.b.d.0.1.0.0.2.ip6.arpa"
-    with pytest.raises(InputError, match="multiple of 8"):
-        parse_domain("192.0.2.0/25")
+    assert parse_domain("192.0.2.128/25") == "128/25.2.0.192.in-addr.arpa"
+    with pytest.raises(InputError, match="4 reverse zones"):
+        parse_domain("10.0.0.0/22")
+    with pytest.raises(InputError, match="is an address"):
+        parse_domain("192.0.2.1")
 
 
 def test_each_command_returns_when_its_change_is_served(cli: Cli, up: Up, domain: str) -> None:

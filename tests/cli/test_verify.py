@@ -81,7 +81,7 @@ def test_verify_fails_when_a_server_name_does_not_resolve(cli: Cli, up: Up, serv
 
 
 def test_verify_reports_missing_zone_and_invalid_servers(cli: Cli, up: Up, served_zone: str) -> None:
-    assert "does not exist" in cli.fails("verify", "nothing", "-s", address(up))
+    assert "no Zones match" in cli.fails("verify", "nothing", "-s", address(up))
     assert "must be an IP address or hostname" in cli.fails("verify", "zone", "-s", "a b", code=2)
     assert "must be an IP address" in cli.fails("verify", "zone", "--resolver", "dns.example", code=2)
     stderr = cli.fails("verify", "zone", "--resolver", address(up), "--timeout", "1")

@@ -351,11 +351,11 @@ def test_malformed_input_is_rejected(text: str, message: str) -> None:
 
 
 def test_missing_file_or_source_is_reported(tmp_path: Path) -> None:
-    assert "use --zone" in run("example.com").stderr
+    assert "--kubeconfig: file not found" in run("example.com", "--kubeconfig=absent").stderr
     assert (
         run(tmp_path / "absent").stderr == f"error: {tmp_path / 'absent'}: cannot be read: No such file or directory\n"
     )
-    assert "or --zone to read from the API" in " ".join(run().stderr.replace("│", " ").split())
+    assert "give a zone, or manifest files" in " ".join(run().stderr.replace("│", " ").split())
     assert run().exit_code == 2
 
 

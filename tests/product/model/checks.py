@@ -13,7 +13,7 @@ import dns.zone
 
 from tests.product.model import documents
 from tests.product.model.installation import Installation, Object, records_of
-from tests.product.model.zone import DOMAIN, OWNER, Key, Records, Zone, lines
+from tests.product.model.zone import DOMAIN, OWNER, Key, Records, RRset, Zone, lines
 from tools.polling import TIMEOUT_S
 
 POLL_INTERVAL_S = 0.1
@@ -57,6 +57,7 @@ def key_of(record_set: Object) -> Key:
 def assert_programmed(up: Installation, zone: Zone) -> None:
     """The API has exactly the model's RecordSets, and reports all of them as programmed."""
     rows = up.check("record", "list", "-A").stdout.splitlines()[1:]
+    rows = [row for row in rows if " zone settings " not in row]
     listed = {re.sub(r"^(\S+) +(\S+) +(\S+) +(\S+) .*   ", r"\4 \1 \3 \2 ", row) for row in rows}
     expected = {f"Programmed {line}" for line in lines(zone.declared)}
     assert listed == expected, f"unexpected: {listed - expected}, missing: {expected - listed}"
@@ -108,6 +109,11 @@ def fields_of(key: Key, zone: Zone) -> Object:
 
 def as_set(value: object) -> set[str]:
     return {json.dumps(each, sort_keys=True) for each in (value if isinstance(value, list) else [value])}
+
+
+def name_server_records(zone: dns.zone.Zone) -> Records:
+    servers = zone.find_rdataset("@", "NS")
+    return {Key("@", "NS"): RRset(servers.ttl, frozenset(map(str, servers)))}
 
 
 def key_signing_keys(zone: dns.zone.Zone) -> set[str]:

@@ -18,6 +18,14 @@ def declared_fields(obj: Object) -> Object:
     return manifest(obj["kind"], obj["metadata"]["name"], obj["spec"], namespace=obj["metadata"]["namespace"])
 
 
+def moved(obj: Object, namespace: str) -> Object:
+    """Return the copy of a ZoneClass, Zone or RecordSet for a zone that moves. The copy has no tenants."""
+    name, spec = obj["metadata"]["name"], dict(obj["spec"])
+    if obj["kind"] == "RecordSet":
+        name, spec["zoneRef"] = object_name(Key(spec["name"], spec["type"])), {"name": DOMAIN}
+    return manifest(obj["kind"], name, spec, namespace=namespace)
+
+
 def grants() -> list[Object]:
     tenants = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(TENANTS)}]}
     records = {"name": {"pattern": r".*\.apps"}, "types": ["A", "AAAA", "CNAME", "MX", "TXT"]}

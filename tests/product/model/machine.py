@@ -51,6 +51,7 @@ VALUES = {
     "MX": ("10 mail.example.net.", "20 ASPMX.L.EXAMPLE.COM."),
 }
 TTLS = (300, 60, 3600)
+NEW_OWNER = "successor"
 EXIT_SKIPPED = 3
 
 
@@ -196,10 +197,10 @@ class Operations(ActionMachine):
             self.zone = Zone(
                 {key: Entry(lowercase_targets(key, each), writer) for key, each in {**GLUE, **records}.items()}
             )
-        zone_class, zone = (self.up.read("get", kind, DOMAIN, "-n", OWNER) for kind in ("zoneclass", "zone"))
-        zone_class["spec"]["parameters"]["transfer"] = {"allow": ["127.0.0.1"]}
+        self.up.ok("zone", "set", DOMAIN, "--allow-transfer", "127.0.0.1", "--yes")
+        zone = self.up.read("get", "zone", DOMAIN, "-n", OWNER)
         zone["spec"]["allowedRecordSets"] = documents.grants()
-        self.up.apply(*map(documents.declared_fields, (zone_class, zone)))
+        self.up.apply(documents.declared_fields(zone))
         self.up.ok("wait", f"zone/{DOMAIN}")
         checks.eventually(self.up.assert_transferable)
 
@@ -395,17 +396,75 @@ class Operations(ActionMachine):
     def roll_back(self, pick: int) -> None:
         earliest = self._history()["earliest"]
         reachable = sorted((number for number in self.revisions if number >= earliest), reverse=True)
-        number = reachable[(pick + 1) % len(reachable)]
-        earlier = self.revisions[number]
-        expected = self.zone.roll_back(earlier)
-        is_contested = any(
-            zone.shares_hostname(writer, key)
-            for zone in (earlier, self.zone.only(Via.SOURCE, Via.UPDATE))
-            for key, (_, writer) in earlier.only(Via.HAND).entries.items()
-        )
-        if is_contested and Fault.ROLLBACK_TO_TAKEN_HOSTNAME in self.tolerated:
-            return
+        self.roll_back_to(reachable[(pick + 1) % len(reachable)])
+
+    def roll_back_to(self, number: int) -> None:
+        expected = self.zone.roll_back(self.revisions[number])
         self._accept(self.up.run("zone", "rollback", DOMAIN, f"--to={number}", "--yes", "--timeout=60s"), expected)
+
+    # Zone settings and the life cycle of the Zone
+
+    @action(2, second_server=st.booleans(), negative_ttl=st.sampled_from([30, 60]), notify=st.booleans())
+    def change_settings(self, second_server: bool, negative_ttl: int, notify: bool) -> None:
+        """The plan shows exactly the records that change, and they are served when the command returns."""
+        servers = [f"{NAME_SERVER}.{DOMAIN}", *(["ns2.example.net"] if second_server else [])]
+        flags = [f"--name-server={each}" for each in servers]
+        flags += [f"--negative-ttl={negative_ttl}", f"--notify={'127.0.0.1:9' if notify else 'none'}"]
+        before = checks.name_server_records(self.up.transfer())
+        output = self.up.ok("zone", "set", DOMAIN, *flags, "--yes", "--timeout=60s")
+        transfer = self.up.transfer()
+        after = checks.name_server_records(transfer)
+        assert after[Key("@", "NS")].values == {f"{each}." for each in servers}
+        assert transfer.get_soa().minimum == negative_ttl
+        assert checks.Diff.shown_in(output) == checks.Diff.between(before, after)
+
+    def _is_protected(self) -> bool:
+        return bool(self.up.read("zone", "show", DOMAIN, "-n", OWNER)["settings"]["deletion-protection"] == ["on"])
+
+    @action(1)
+    def toggle_deletion_protection(self) -> None:
+        was_protected = self._is_protected()
+        self.up.ok("zone", "set", DOMAIN, f"--{'no-' if was_protected else ''}deletion-protection", "--yes")
+        assert self._is_protected() != was_protected
+
+    @action(2, when=lambda self: self.zone.only(Via.HAND).entries)
+    def delete_and_undelete(self) -> None:
+        """Delete the Zone by mistake. If it is protected, a record that is deleted with it stays published too."""
+        self.up.ok("delete", f"zone/{DOMAIN}", "--no-wait")
+        if self._is_protected():
+            checks.eventually(lambda: self._assert_zone_reports("undelete"))
+            key, (_, writer) = min(self.zone.only(Via.HAND).entries.items())
+            self.up.ok("delete", f"recordset/{self._object_name(key)}", "--no-wait", namespace=writer.namespace)
+            checks.eventually(lambda: self._assert_zone_reports("deletion protection"))
+        checks.assert_served(self.up, self.zone)
+        self.up.ok("zone", "undelete", DOMAIN, "--timeout=60s")
+        checks.assert_served(self.up, self.zone)
+        self.up.ok("wait", f"zone/{DOMAIN}")
+        self._forget_history()
+
+    def _assert_zone_reports(self, text: str) -> None:
+        assert text in json.dumps(self.up.read("get", "zone", DOMAIN, "-n", OWNER)["status"])
+
+    def _forget_history(self) -> None:
+        """A new Zone object starts a new history, which the backup's does not replace."""
+        self.revisions = {}
+
+    @action(1, when=lambda self: self.zone.entries and self.zone.only(Via.HAND) == self.zone)
+    def move_and_return(self) -> None:
+        """Hand the zone to a Zone in another namespace, and back. It keeps its records and keys throughout."""
+        zone_class, zone = (self.up.read("get", kind, DOMAIN, "-n", OWNER) for kind in ("zoneclass", "zone"))
+        home = [documents.declared_fields(each) for each in (zone, *self.up.record_sets())]
+        away = [documents.moved(each, NEW_OWNER) for each in home]
+        self.up.apply(documents.namespace(NEW_OWNER), documents.moved(zone_class, NEW_OWNER))
+        for old, new in ((home, away), (away, home)):
+            self.up.apply(*new)
+            handover = {"dns.appthrust.io/move-to": f"{new[0]['metadata']['namespace']}/{DOMAIN}"}
+            self.up.apply(old[0] | {"metadata": old[0]["metadata"] | {"annotations": handover}})
+            self.up.ok("delete", "-f", "-", "--timeout=60s", namespace=None, stdin=as_stream(*old))
+            checks.assert_served(self.up, self.zone)
+            self.up.ok("wait", f"zone/{DOMAIN}", namespace=new[0]["metadata"]["namespace"])
+            self._check_signatures_and_serial()
+        self._forget_history()
 
     # DNSSEC
 
@@ -432,11 +491,12 @@ class Operations(ActionMachine):
         self.up.ok("backup", path, namespace=None)
         self.backup = Backup(path, self.zone, dict(self.keys), dict(self.revisions), self.signing)
 
-    @action(1, when=lambda self: self.backup)
-    def restore_in_place(self) -> None:
+    @action(1, when=lambda self: self.backup, one_zone=st.booleans())
+    def restore_in_place(self, one_zone: bool) -> None:
         """Existing Services, update keys and DNSSEC keys are kept, and everything else returns to the backup."""
         assert self.backup
-        restored = self.backup.zone
+        # Restoring one zone does not bring back deleted Services.
+        restored = self.backup.zone.only(Via.HAND, Via.UPDATE) if one_zone else self.backup.zone
         for key, entry in self.zone.only(Via.SOURCE).entries.items():
             earlier = [each for each in restored.keys_of(entry.writer) if each.name == key.name]
             try:
@@ -445,7 +505,7 @@ class Operations(ActionMachine):
                 self._delete_service(key)
         checks.eventually(lambda: checks.assert_programmed(self.up, self.zone))
         enabled = self.backup.signing.enabled
-        self._restore(restored, Signing(enabled, self.signing.keys if enabled else frozenset()))
+        self._restore(restored, Signing(enabled, self.signing.keys if enabled else frozenset()), one_zone=one_zone)
 
     @action(1, when=lambda self: self.backup)
     def restore_on_new_machine(self) -> None:
@@ -455,9 +515,11 @@ class Operations(ActionMachine):
         self.last_served = None  # The serial can go back if it grew by more than one per second.
         self._restore(self.backup.zone, self.backup.signing)
 
-    def _restore(self, zone: Zone, signing: Signing) -> None:
+    def _restore(self, zone: Zone, signing: Signing, *, one_zone: bool = False) -> None:
         assert self.backup
-        self.up.ok("restore", self.backup.path, "--prune", "--sources", namespace=None)
+        self.up.ok(
+            "restore", self.backup.path, "--prune", f"--zone={DOMAIN}" if one_zone else "--sources", namespace=None
+        )
         self.zone, self.signing = zone, signing
         # The command returns before the controllers resume.
         self.up.ok("wait", f"zone/{DOMAIN}")

@@ -39,20 +39,10 @@ def plan_cname_at_name_server(steps: Operations) -> None:
     steps.apply_manifest(Change(OWNER, Key(NAME_SERVER, "CNAME"), TARGET))
 
 
-def roll_back_to_taken_hostname(steps: Operations) -> None:
-    steps.add_record(Change("shop", Key("api.apps", "A"), ADDRESS), preview=False)
-    steps.check_everything()
-    steps.delete_object(pick=0)
-    steps.update_add(Change("blog", Key("api.apps", "AAAA"), RRset(300, frozenset({"2001:db8::1"}))), replace=False)
-    steps.check_everything()
-    steps.roll_back(pick=0)
-
-
 REPRODUCTIONS: dict[Fault, Callable[[Operations], None]] = {
     Fault.KEY_LOCKED_OUT: lambda steps: steps.update_add(Change(OWNER, HOME, ADDRESS._replace(ttl=60)), replace=True),
     Fault.UPDATE_LOWERCASED: lambda steps: steps.update_add(Change(OWNER, Key("cdn", "CNAME"), TARGET), replace=False),
     Fault.CNAME_AT_NAME_SERVER: plan_cname_at_name_server,
-    Fault.ROLLBACK_TO_TAKEN_HOSTNAME: roll_back_to_taken_hostname,
 }
 
 
@@ -73,3 +63,54 @@ def test_known_fault(fault: Fault, request: pytest.FixtureRequest) -> None:
         # The mark is added only now, so that it cannot hide a failure of the setup.
         request.applymarker(pytest.mark.xfail(reason=fault.value, raises=AssertionError, strict=True))
         REPRODUCTIONS[fault](steps)
+
+
+def test_rollback_among_tenants() -> None:
+    ipv4, ipv6 = Key("api.apps", "A"), Key("api.apps", "AAAA")
+    address = RRset(300, frozenset({"2001:db8::1"}))
+    with closing(Script()) as steps:
+        steps.create_zone({HOME: ADDRESS})
+        steps.add_record(Change("shop", ipv4, ADDRESS), preview=False)
+        steps.add_record(Change(OWNER, ipv6, address), preview=False)
+        steps.check_everything()
+        shared = max(steps.revisions)
+
+        # Both return, although the tenant's record is refused if the other one is there first.
+        steps.delete_object(pick=0)
+        steps.delete_object(pick=0)
+        steps.roll_back_to(shared)
+        assert {ipv4, ipv6} <= steps.zone.entries.keys()
+
+        # Another tenant's record that is rolled back gives up the hostname.
+        steps.delete_object(pick=0)
+        steps.delete_object(pick=0)
+        steps.add_record(Change("blog", ipv6, address), preview=False)
+        steps.roll_back_to(shared)
+        assert steps.zone.entries[ipv4].writer.namespace == "shop"
+
+        # One that stays keeps it, and the rest of the zone is still rolled back.
+        for _ in range(3):
+            steps.delete_object(pick=0)
+        steps.update_add(Change("blog", ipv6, address), replace=False)
+        steps.roll_back_to(shared)
+        assert HOME in steps.zone.entries
+        assert ipv4 not in steps.zone.entries
+        steps.check_everything()
+
+
+def test_settings_undelete_move_and_restore() -> None:
+    with closing(Script()) as steps:
+        steps.create_zone({HOME: ADDRESS})
+        steps.add_record(Change("shop", Key("api.apps", "A"), ADDRESS), preview=False)
+        for step in (
+            steps.toggle_signing,
+            steps.back_up,
+            lambda: steps.change_settings(second_server=True, negative_ttl=30, notify=False),
+            steps.delete_and_undelete,
+            steps.toggle_deletion_protection,
+            steps.move_and_return,
+            lambda: steps.delete_object(pick=0),
+            lambda: steps.restore_in_place(one_zone=True),
+        ):
+            step()
+            steps.check_everything()

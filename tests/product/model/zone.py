@@ -169,8 +169,12 @@ class Zone:
         return zone.put_if_possible(changed)
 
     def roll_back(self, earlier: Zone) -> Zone:
-        """Restore the records that were written by hand, unless a source or an update key now holds their names."""
-        return self.only(Via.SOURCE, Via.UPDATE).put_if_possible(earlier.only(Via.HAND).entries)
+        """Restore the records that were written by hand, unless another writer now holds their names or hostnames."""
+        wanted = earlier.only(Via.HAND).entries
+        staying = {key: entry for key, entry in wanted.items() if key in self.keys_of(entry.writer)}
+        zone = replace(self, entries={**self.only(Via.SOURCE, Via.UPDATE).entries, **staying})
+        # The owner can add to a tenant's hostname, so its records come last.
+        return zone.put_if_possible(dict(sorted(wanted.items(), key=lambda item: item[1].writer.namespace == OWNER)))
 
 
 def apply_update(records: Records, key: Key, *, delete: bool, add: RRset | None) -> Records:

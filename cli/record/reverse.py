@@ -1,0 +1,57 @@
+"""Reverse zones for networks that do not end at a label boundary."""
+
+from __future__ import annotations
+
+import re
+from ipaddress import IPv4Address, IPv4Network, IPv6Network, ip_network
+
+
+def reverse_zones(text: str) -> list[str]:
+    """Return the reverse zones that together cover a network, or nothing if `text` is not ADDRESS/PREFIX.
+
+    An IPv4 network that is smaller than a /24 gets one zone with a name in the style of RFC 2317 section 4.
+    """
+    try:
+        network = ip_network(text.strip(), strict=False)
+    except ValueError:
+        return []
+    if "/" not in text:
+        return []
+    if network.version == 4 and 24 < network.prefixlen < 32:
+        first, _, parent = network.network_address.reverse_pointer.partition(".")
+        return [f"{first}/{network.prefixlen}.{parent}"]
+    to_boundary = -network.prefixlen % _label_bits(network)
+    return [_aligned_zone(each) for each in network.subnets(to_boundary)]
+
+
+def _label_bits(network: IPv4Network | IPv6Network) -> int:
+    return 8 if network.version == 4 else 4
+
+
+def _aligned_zone(network: IPv4Network | IPv6Network) -> str:
+    host_labels = (network.max_prefixlen - network.prefixlen) // _label_bits(network)
+    return network.network_address.reverse_pointer.split(".", host_labels)[-1]
+
+
+def classless_name(text: str, domain: str) -> str | None:
+    """Return the full name of an IPv4 address in an RFC 2317 zone, or None if `domain` is not such a zone for it."""
+    try:
+        octet, _, parent = IPv4Address(text.strip()).reverse_pointer.partition(".")
+    except ValueError:
+        return None
+    label, _, domain_parent = domain.partition(".")
+    return f"{octet}.{domain}" if domain_parent == parent and int(octet) in _octets_of(label) else None
+
+
+def _octets_of(label: str) -> range:
+    """Return the last octets that a label such as 128/25, 128-25 or 128-255 stands for."""
+    found = re.fullmatch("([0-9]{1,3})([/-])([0-9]{1,3})", label)
+    if found is None:
+        return range(0)
+    first, second = int(found[1]), int(found[3])
+    as_range = range(first, second + 1)
+    # 0-31 can be either. The first 32 addresses are delegated far more often than a /31.
+    is_block = found[2] == "-" and len(as_range).bit_count() == 1 and first % len(as_range) == 0
+    if not is_block and 24 < second <= 32:
+        return range(first, first + 2 ** (32 - second))
+    return as_range

@@ -1,0 +1,62 @@
+"""Deletion of a zone together with its records. Nothing here prints."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from cli.api.conditions import DeletionGoal
+from cli.backup import dnssec_status
+from cli.record.changes import Change, apply_changes, wait_for
+from cli.record.store import Record, find_owner
+from cli.zone.lifecycle import delete_dedicated_class
+from cli.zone.manifests import Manifest
+from cli.zone.undelete import annotate_zone
+from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONES
+from kube.client import Client
+from kube.objects import ObjectKey
+
+
+@dataclass(frozen=True, slots=True)
+class Deletion:
+    zone: Manifest
+    records: Sequence[Record] = ()
+
+    @property
+    def subject(self) -> str:
+        return f"zone {self.zone['spec']['domainName']}"
+
+    @property
+    def warnings(self) -> list[str]:
+        if not dnssec_status(self.zone).get("ds"):
+            return []
+        return ["the zone is signed; if other servers take it over, remove its DS records from the parent first"]
+
+
+async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> None:
+    """Raise CommandError or KubeError unless everything can be deleted, so that a deletion does not stop halfway."""
+    zone, records = deletion.zone, deletion.records
+    for label, owner in [(deletion.subject, find_owner(zone)), *((str(each), each.owner) for each in records)]:
+        if owner:
+            owner.require_editable(label, force)
+    await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
+    for each in {each.key.namespace: each for each in records}.values():
+        await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)
+
+
+async def delete_zone(client: Client, deletion: Deletion) -> None:
+    """Delete the Zone before its records, because the change guard would otherwise block them."""
+    zone = deletion.zone
+    await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
+    if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
+        await annotate_zone(client, zone, CONFIRM_CHANGE)
+    for each in deletion.records:
+        await apply_changes(client, [Change(each, None)])
+
+
+async def finish_deletion(client: Client, zone: Manifest, timeout_s: float) -> list[str]:
+    """Wait until a Zone is gone, and then delete the class that was generated for it. Returns what prevents that."""
+    problems = await wait_for(client, ZONES, [zone], DeletionGoal().evaluate, timeout_s)
+    if not problems:
+        await delete_dedicated_class(client, zone)
+    return problems

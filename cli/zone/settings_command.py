@@ -1,0 +1,267 @@
+"""`dns-api zone show` and `dns-api zone set`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, fields
+from typing import Annotated, Any
+
+import typer
+
+from cli.api.conditions import pending_reasons
+from cli.api.connection import CommandError, run_with_client
+from cli.backup import dnssec_status
+from cli.flags import OutputFormat, print_data
+from cli.output import escape_line
+from cli.record.apex import is_hosted, read_apex_records
+from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
+from cli.record.store import get_zone, guard_message, list_records, summarize_status
+from cli.table import TableWriter
+from cli.verify import SystemNamespaceOption
+from cli.zone.arguments import WholeClassOption, YesOption, ZoneArgument, require_confirmation
+from cli.zone.delegation import Delegation, build_delegation
+from cli.zone.lifecycle import zones_of_class
+from cli.zone.manifests import Manifest, class_key
+from cli.zone.setting import CHANGE_GUARD, DNSSEC, GUARD_MIN_RECORDS, NAME_SERVERS, SETTINGS, Edits, ListMode, normalize
+from cli.zone.settings import (
+    SYSTEM_NAMESPACE,
+    SettingsPlan,
+    apply_settings,
+    check_settings,
+    plan_settings,
+    read_class,
+    wait_for_settings,
+)
+from kube.client import Client
+from kube.errors import Forbidden
+from kube.objects import ObjectKey
+
+
+def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
+    """Show a zone's status and settings, and the records to enter at the registrar."""
+    connection = flags.connect()
+
+    async def show(client: Client) -> int:
+        zone = await get_zone(client, name, connection.namespace)
+        records = await list_records(client, [zone], connection.namespace)
+        apex = await read_apex_records(client, zone, records)
+        delegation = build_delegation(zone, apex, records)
+        summary = {
+            "zone": str(ObjectKey.parse(zone)),
+            "domainName": zone["spec"]["domainName"],
+            "status": summarize_status(zone),
+            "provider": zone["spec"]["provider"]["name"],
+            "zoneClass": str(class_key(zone)),
+            "recordSets": len(records),
+            "soa": next((each.values[0] for each in apex if each.type == "SOA"), None),
+            **await _read_settings(client, zone),
+            "dnssec": dnssec_status(zone) or None,
+        }
+        if flags.output is OutputFormat.TABLE:
+            typer.echo("\n".join([*_format_summary(summary, zone), *format_delegation(delegation)]))
+        else:
+            rows = delegation.records if delegation else []
+            entries = [dict(zip(("name", "type", "value"), each, strict=True)) for each in rows]
+            print_data(summary | {"delegation": entries}, flags.output)
+        return 0
+
+    run_with_client(connection, show)
+
+
+async def _read_settings(client: Client, zone: Manifest) -> dict[str, Any]:
+    try:
+        zone_class = await read_class(client, zone)
+    except CommandError as error:
+        typer.echo(f"warning: {error}", err=True)
+        return {"settings": {}, "sharedWith": []}
+    spec, others = normalize(zone_class["spec"]), list[str]()
+    with suppress(Forbidden):
+        users = await zones_of_class(client, zone_class)
+        others = [each["spec"]["domainName"] for each in users if ObjectKey.parse(each) != ObjectKey.parse(zone)]
+    settings = {name: each.shown(spec) for name, each in SETTINGS.items() if is_hosted(zone) or not each.is_hosted_only}
+    if not CHANGE_GUARD.texts(spec):
+        del settings[GUARD_MIN_RECORDS.name]
+    return {"settings": settings, "sharedWith": others}
+
+
+def _format_summary(summary: dict[str, Any], zone: Manifest) -> list[str]:
+    shared = f" (shared with {', '.join(summary['sharedWith'])})" if summary["sharedWith"] else ""
+    rows = [
+        ("Zone", f"{summary['domainName']} ({summary['zone']})"),
+        ("Status", summary["status"]),
+        ("Problem", guard_message(zone) or next(iter(pending_reasons(zone)), "")),
+        ("Provider", summary["provider"].partition(".")[0]),
+        ("ZoneClass", summary["zoneClass"] + shared),
+        ("Record sets", f"{summary['recordSets']:,}"),
+        ("SOA", summary["soa"]),
+    ]
+    for name, values in summary["settings"].items():
+        rows.append((SETTINGS[name].label, " ".join(values) if name != DNSSEC.name or not summary["dnssec"] else ""))
+    if dnssec := summary["dnssec"]:
+        rows += [("DNSSEC", f"{dnssec['phase']}: {dnssec['nextAction']}"), ("Warning", dnssec.get("clockWarning"))]
+    return TableWriter().format_rows((f"{label}:", text) for label, text in rows if text)
+
+
+def format_delegation(delegation: Delegation | None) -> Iterator[str]:
+    if delegation is None:
+        return
+    yield f"\nTo make {delegation.domain} public, enter these records at your registrar or in the parent zone:"
+    yield from (f"  {line}" for line in TableWriter().format_rows(delegation.records))
+    yield from delegation.notes
+
+
+def _duration(help_text: str) -> Any:
+    return typer.Option(metavar="DURATION", help=help_text)
+
+
+@dataclass(frozen=True, slots=True)
+class SettingFlags:
+    """One field for each setting, named after it."""
+
+    name_server: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME[=ADDRESS,...]", help="Name server. One inside the zone needs addresses. Repeatable."
+        ),
+    ] = None
+    allow_transfer: Annotated[
+        list[str] | None,
+        typer.Option(metavar="NETWORK|key:NAME|none", help="Secondary that may transfer the zone. Repeatable."),
+    ] = None
+    notify: Annotated[
+        list[str] | None,
+        typer.Option(metavar="ADDRESS[:PORT]|none", help="Secondary to notify of each change. Repeatable."),
+    ] = None
+    soa_primary: Annotated[str | None, typer.Option(metavar="NAME", help="Primary name server (SOA MNAME).")] = None
+    soa_contact: Annotated[str | None, typer.Option(metavar="EMAIL", help="Administrator (SOA RNAME).")] = None
+    soa_refresh: Annotated[str | None, _duration("Interval at which secondaries check for changes.")] = None
+    soa_retry: Annotated[str | None, _duration("Delay before a secondary retries a failed check.")] = None
+    soa_expire: Annotated[str | None, _duration("Time after which a disconnected secondary stops answering.")] = None
+    soa_ttl: Annotated[str | None, _duration("TTL of the SOA record and the name servers' addresses.")] = None
+    ns_ttl: Annotated[str | None, _duration("TTL of the NS records.")] = None
+    negative_ttl: Annotated[str | None, _duration("Time for which resolvers cache that a name does not exist.")] = None
+    min_serial: Annotated[str | None, typer.Option(metavar="N", help="Lowest SOA serial to publish.")] = None
+    change_guard: Annotated[
+        str | None,
+        typer.Option(metavar="PERCENT|off", help="Require confirmation to change more of the record sets at once."),
+    ] = None
+    change_guard_min_records: Annotated[
+        str | None, typer.Option(metavar="N", help="Do not guard a zone that has fewer record sets.")
+    ] = None
+    deletion_protection: Annotated[
+        bool | None,
+        typer.Option(
+            "--deletion-protection/--no-deletion-protection",
+            help="Keep the records of a deleted Zone or namespace until the deletion is confirmed.",
+        ),
+    ] = None
+
+    @property
+    def edits(self) -> Edits:
+        edits = {}
+        for field in fields(self):
+            value = getattr(self, field.name)
+            if isinstance(value, bool):
+                value = "on" if value else "off"
+            if value is not None:
+                edits[field.name.replace("_", "-")] = [value] if isinstance(value, str) else value
+        return edits
+
+
+def set_command(
+    names: Annotated[list[str], typer.Argument(metavar="ZONE...", help="Domain, network or [NAMESPACE/]NAME.")],
+    settings: SettingFlags,
+    add: Annotated[bool, typer.Option("--add", help="Add to the lists instead of replacing them.")] = False,
+    remove: Annotated[bool, typer.Option("--remove", help="Remove from the lists instead of replacing them.")] = False,
+    whole_class: WholeClassOption = False,
+    force: ForceOption = False,
+    yes: YesOption = False,
+    system_namespace: SystemNamespaceOption = SYSTEM_NAMESPACE,
+    *,
+    flags: WriteFlags,
+) -> None:
+    """Change the settings of one or more zones, after showing a plan.
+
+    --name-server, --allow-transfer and --notify replace the whole list, unless you set --add or --remove.
+    The value `default` resets any other setting.
+
+    Example: `dns-api zone set example.com --add --allow-transfer 198.51.100.53 --notify 198.51.100.53`
+
+    Exit codes: 0 success; 1 the change failed or was not confirmed; 2 usage error.
+    """
+    edits, mode = settings.edits, _list_mode(settings.edits, add=add, remove=remove)
+    connection = flags.connect()
+    plans: list[SettingsPlan] = []
+
+    async def prepare(client: Client) -> int:
+        zones = [await get_zone(client, each, connection.namespace) for each in names]
+        for zone in zones:
+            flags.require_namespace(zone, f"zone {zone['spec']['domainName']}")
+        plans.extend(await plan_settings(client, zones, edits, mode))
+        flags.report("\n".join(line for plan in plans for line in format_plan(plan)))
+        for plan in plans:
+            require_allowed(plan, whole_class=whole_class, force=force or flags.dry_run)
+        results = [await check_settings(client, plan) for plan in plans]
+        flags.print_manifests(results + [each.new.manifest for p in plans for each in p.record_changes if each.new])
+        return 0
+
+    async def write(client: Client) -> int:
+        applied = [await apply_settings(client, plan) for plan in plans]
+        for each in applied if flags.wait else ():
+            if problems := await with_progress(wait_for_settings(client, each, flags.timeout_s, system_namespace)):
+                raise wait_error(problems)
+        flags.report(f"the settings are {'in effect' if flags.wait else 'saved'}")
+        if NAME_SERVERS.name in edits:
+            await _report_delegations(client, plans, connection.namespace, flags)
+        return 0
+
+    run_with_client(connection, prepare)
+    if flags.dry_run or all(plan.is_empty for plan in plans):
+        return
+    if not yes:
+        require_confirmation()
+    run_with_client(connection, write)
+
+
+def _list_mode(edits: Edits, *, add: bool, remove: bool) -> ListMode:
+    if not edits:
+        raise typer.BadParameter("give at least one setting, such as --name-server; `dns-api zone show` lists them")
+    if add and remove:
+        raise typer.BadParameter("cannot be combined with --add", param_hint="--remove")
+    if not add and not remove:
+        return ListMode.REPLACE
+    if not any(SETTINGS[name].is_list for name in edits):
+        flag = "--add" if add else "--remove"
+        raise typer.BadParameter("requires --name-server, --allow-transfer or --notify", param_hint=flag)
+    return ListMode.ADD if add else ListMode.REMOVE
+
+
+def require_allowed(plan: SettingsPlan, *, whole_class: bool, force: bool) -> None:
+    """Raise CommandError if a plan changes zones that the user did not name, or a class that a tool manages."""
+    if plan.settings and plan.owner:
+        plan.owner.require_editable(f"ZoneClass {plan.key}", force)
+    if plan.others and not whole_class:
+        raise CommandError(f"ZoneClass {plan.key} also applies to {plan.others}; to change them all, add --whole-class")
+
+
+def format_plan(plan: SettingsPlan) -> Iterator[str]:
+    requested = ", ".join(each.domain for each in plan.zones if each.is_requested)
+    if plan.is_empty:
+        yield f"The settings of {requested} are unchanged."
+    else:
+        also = f", and of {plan.others}, which share ZoneClass {plan.key}" if plan.others else ""
+        yield f"Settings of {requested}{also}:"
+    yield from (f"  {escape_line(line)}" for each in plan.settings for line in each.format_lines())
+    for effect in plan.zones:
+        if effect.lines:
+            yield f"Records of {effect.domain}:"
+        yield from (f"  {line}" for line in effect.lines)
+        yield from (f"  warning: {escape_line(note)}" for note in effect.notes)
+
+
+async def _report_delegations(client: Client, plans: Sequence[SettingsPlan], namespace: str, flags: WriteFlags) -> None:
+    for zone in (each.zone for plan in plans for each in plan.zones if each.is_requested and each.lines):
+        records = await list_records(client, [zone], namespace)
+        for line in format_delegation(build_delegation(zone, await read_apex_records(client, zone, records), records)):
+            flags.report(line)
