@@ -129,6 +129,10 @@ providers:
 endpoint:
   # Namespace for generated RecordSets. Defaults to the namespace of each endpoint.
   recordSetNamespace: ""
+  # Publish only the objects whose labels match this selector, such as `dns=public`.
+  labelFilter: ""
+  # Publish only the objects whose annotations match this selector.
+  annotationFilter: ""
   serviceSource:
     enabled: true
   externalNameSource:
@@ -148,6 +152,8 @@ endpoint:
     enabled: false
     # Ingress classes to publish. Empty means all.
     classes: []
+    # Do not publish the hosts that an Ingress lists only in spec.tls.
+    ignoreTLSSpec: false
   dnsEndpointSource:
     # Publish DNSEndpoints. Requires the external-dns CRD.
     enabled: false

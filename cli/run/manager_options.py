@@ -10,8 +10,10 @@ from typing import Annotated, Any, Final
 
 import typer
 
+from controllers.api.meta import LabelSelector
 from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
+from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.shared.hostnames import split_list
 from controllers.providers.registration import (
     EnabledProvider,
@@ -162,6 +164,17 @@ def _app_options(default_sources: frozenset[str]) -> Iterator[inspect.Parameter]
     text = "Publish only the Ingresses of this class. Repeatable. Default: all classes."
     option = typer.Option("--ingress-class", envvar="INGRESS_CLASS", metavar="NAME", help=text)
     yield _parameter("ingress_class", None, option).replace(annotation=Annotated[list[str] | None, option])
+    for name in ("label", "annotation"):
+        text = f"Publish only the Services, Ingresses, routes and DNSEndpoints whose {name}s match this selector."
+        yield _option(f"{name}_filter", "", text)
+    yield _option("ignore_ingress_tls_spec", False, "Do not publish the hosts that an Ingress lists only in spec.tls.")
+
+
+def _parse_filter(values: Mapping[str, Any], name: str) -> LabelSelector | None:
+    try:
+        return parse_selector(values[name])
+    except ValueError as error:
+        raise typer.BadParameter(str(error), param_hint=_flag(name)) from error
 
 
 def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
@@ -171,5 +184,10 @@ def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
         record_set_namespace=values["endpoint_recordset_namespace"] or None,
         sources=sources,
         ingress_classes=classes,
+        filter=SourceFilter(
+            labels=_parse_filter(values, "label_filter"),
+            annotations=_parse_filter(values, "annotation_filter"),
+            ignore_ingress_tls=values["ignore_ingress_tls_spec"],
+        ),
         deletion_delay_s=values["endpoint_deletion_delay"],
     )

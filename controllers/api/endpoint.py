@@ -17,6 +17,7 @@ from pydantic import BeforeValidator, Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.zone_sources import SourceKind
 from kube.objects import ResourceRef
 from zonemodel.model import Model
 from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
@@ -48,6 +49,7 @@ OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
 
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
+MAX_ORIGINS: Final = 16
 EXPECTED_RECORDS_SIZE: Final = (
     f"records with at most {MAX_TEXT_CHARS} characters and {MAX_PARTS} fields, labels and list items in total"
 )
@@ -77,6 +79,10 @@ class EndpointReason(StrEnum):
     NO_MATCHING_LISTENER = "NoMatchingListener"
     UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
     TARGET_CONFLICT = "TargetConflict"
+    AMBIGUOUS_ZONE = "AmbiguousZone"
+    NOT_SELECTED = "NotSelected"
+    ADDRESSES_EXCLUDED = "AddressesExcluded"
+    SOURCE_UNKNOWN = "SourceUnknown"
     ZONE_NOT_FOUND = "ZoneNotFound"
     ZONE_DELETING = "ZoneDeleting"
     ZONE_NOT_ACCEPTED = "ZoneNotAccepted"
@@ -94,6 +100,19 @@ class EndpointReason(StrEnum):
 
 UNKNOWN_REASONS: Final = frozenset({EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED})
 """Transient reasons, reported with status Unknown. Other failures are reported with status False."""
+
+
+class PlacementReason(StrEnum):
+    """Why a Zone publishes a source's hostname, or why it does not."""
+
+    SELECTED = "Selected"
+    FALLBACK = "Fallback"
+    DEFAULT = "Default"
+    OVERRIDDEN = "Overridden"
+    NOT_SELECTED = "NotSelected"
+    ADDRESSES_EXCLUDED = "AddressesExcluded"
+    AMBIGUOUS = "Ambiguous"
+    SOURCE_UNKNOWN = "SourceUnknown"
 
 
 class EndpointTarget(Model):
@@ -128,12 +147,13 @@ NO_OPTIONS: Final = EndpointOptions()
 
 
 def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
-    """Combine the options for a shared hostname. The lowest TTL wins, and true wins over false."""
+    """Combine the options for a shared hostname. The lowest TTL that is set wins, and true wins over false."""
     unique = set(options)
     if len(unique) <= 1:
         return next(iter(unique), NO_OPTIONS)
     merged = dict(sorted(item for each in unique for item in each.dump().items()))
-    return EndpointOptions.model_validate({**merged, "ttl": min(each.ttl or DEFAULT_TTL_S for each in unique)})
+    ttl_s = min((each.ttl for each in unique if each.ttl is not None), default=None)
+    return EndpointOptions.model_validate({**merged, "ttl": ttl_s})
 
 
 class EndpointRecords(Model):
@@ -160,6 +180,33 @@ def are_too_large(records: Iterable[EndpointRecords]) -> bool:
     return is_too_large([text for each in records for text in each.rdata])
 
 
+class Origin(Model):
+    """The properties by which Zones select the object that requested a hostname."""
+
+    kind: Annotated[SourceKind, Field(description="Kind of the object.")]
+    ingress_class: Annotated[str | None, Field(max_length=253, description="Class of the Ingress.")] = None
+    gateway: Annotated[
+        str | None, Field(max_length=253, description="Name of the route's Gateway, which is in this namespace.")
+    ] = None
+    labels: Annotated[dict[str, str] | None, Field(description="Labels of the object.")] = None
+    labels_omitted: Annotated[bool | None, Field(description="Whether the labels were too large to record.")] = None
+    inferred: Annotated[
+        bool | None,
+        Field(description="Whether the targets were discovered, so that they give way to declared ones."),
+    ] = None
+
+
+Origins = Annotated[
+    tuple[Origin, ...] | None,
+    Field(
+        max_length=MAX_ORIGINS,
+        description="Objects that requested the hostnames. Sources set this field. Without it, Zones select this "
+        "object by its own kind and labels.",
+        json_schema_extra=_ATOMIC,
+    ),
+]
+
+
 class HostnameSpec(Model):
     """The targets and settings of one hostname."""
 
@@ -184,6 +231,7 @@ class HostnameSpec(Model):
             json_schema_extra=_ATOMIC,
         ),
     ] = None
+    origins: Origins = None
 
 
 class EndpointRecordSetSpec(Model):
@@ -210,6 +258,7 @@ class EndpointRecordSetSpec(Model):
         tuple[HostnameSpec, ...] | None,
         Field(max_length=MAX_HOSTNAMES, description="Settings of individual hostnames.", json_schema_extra=_ATOMIC),
     ] = None
+    origins: Origins = None
 
     @cached_property
     def has_oversized_records(self) -> bool:
@@ -219,13 +268,15 @@ class EndpointRecordSetSpec(Model):
     @cached_property
     def by_hostname(self) -> Mapping[str, HostnameSpec]:
         """The effective state of each hostname."""
-        overrides = {
-            each.hostname: each.model_copy(update={"targets": self.targets}) if each.targets is None else each
-            for each in self.overrides or ()
-        }
-        return {
-            name: overrides.get(name) or HostnameSpec(hostname=name, targets=self.targets) for name in self.hostnames
-        }
+        overrides = {each.hostname: each for each in self.overrides or ()}
+        shared = {"targets": self.targets, "origins": self.origins}
+        found = {}
+        for name in self.hostnames:
+            own = overrides.get(name) or HostnameSpec(hostname=name)
+            found[name] = own.model_copy(
+                update={key: each for key, each in shared.items() if getattr(own, key) is None}
+            )
+        return found
 
 
 class HostnameZone(Model):
@@ -234,6 +285,20 @@ class HostnameZone(Model):
     ref: Annotated[FullRef, Field(description="Reference to the Zone.")]
     domain_name: Annotated[str, Field(description="Domain name of the zone.")]
     provider: Annotated[ProviderRef, Field(description="Provider of the zone.")]
+
+
+class HostnamePlacement(Model):
+    """The decision of one Zone about a hostname."""
+
+    ref: Annotated[FullRef, Field(description="Reference to the Zone.")]
+    reason: Annotated[
+        PlacementReason,
+        Field(description="The Zone publishes this object's targets if the reason is Selected, Fallback or Default."),
+    ]
+    message: Annotated[str, Field(description="Explanation of the reason.")]
+    warning: Annotated[
+        str | None, Field(description="A likely mistake, such as a private address in a public zone.")
+    ] = None
 
 
 class HostnameRecordSet(Model):
@@ -256,7 +321,16 @@ class HostnameStatus(Model):
     """The observed state of one hostname."""
 
     hostname: Annotated[str, Field(description="The hostname.")]
-    zone: Annotated[HostnameZone | None, Field(description="Zone that contains the hostname.")] = None
+    zone: Annotated[
+        HostnameZone | None, Field(description="Zone that contains the hostname, or the oldest of several.")
+    ] = None
+    placements: Annotated[
+        tuple[HostnamePlacement, ...] | None,
+        Field(
+            description="Where the hostname is published, and why. Omitted if the only Zone simply publishes it.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
     record_sets: Annotated[
         tuple[HostnameRecordSet, ...],
         Field(description="RecordSets generated for the hostname.", json_schema_extra=_ATOMIC),

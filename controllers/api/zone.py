@@ -9,6 +9,7 @@ from pydantic import Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser
+from controllers.api.zone_sources import ZoneSources
 from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
 
@@ -118,6 +119,10 @@ class ZoneSpec(Model):
             description="Records of other namespaces to delete and keep out. The change guard does not apply.",
             json_schema_extra=ATOMIC,
         ),
+    ] = None
+    sources: Annotated[
+        ZoneSources | None,
+        Field(description="Services, Ingresses and routes whose hostnames the zone publishes."),
     ] = None
 
 

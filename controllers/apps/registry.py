@@ -10,6 +10,7 @@ from controllers.apps.endpoint import controller as endpoint
 from controllers.apps.endpoint.conversion_client import CONVERSION_TIMEOUT_S
 from controllers.apps.shared.context import AppContext, AttachedApp, SourceContext
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S, DeletionDelay
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINT_SOURCE
 from controllers.apps.source.gateway import GATEWAY_SOURCES
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
@@ -33,6 +34,7 @@ class AppsConfig:
     record_set_namespace: str | None = None
     sources: frozenset[str] = DEFAULT_SOURCES
     ingress_classes: frozenset[str] = frozenset()
+    filter: SourceFilter = NO_FILTER
     conversion_timeout_s: float = CONVERSION_TIMEOUT_S
     acceptance_grace_s: float = ACCEPTANCE_GRACE_S
     no_targets_grace_s: float = NO_TARGETS_GRACE_S
@@ -54,6 +56,7 @@ def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp
         config.sources,
         config.ingress_classes,
         delay,
+        config.filter,
     )
     for attach in dict.fromkeys(source.attach for source in SOURCES if source.name in config.sources):
         yield attach(source_context)

@@ -1,28 +1,22 @@
-"""Zone selection and the cached objects that an EndpointRecordSet reconcile reads."""
+"""The cached objects that an EndpointRecordSet reconcile reads."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from itertools import chain, islice
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Final
 
-from controllers.api.condition import Condition, ConditionStatus, ConditionType, Reason, find_condition
+from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.endpoint import (
     ENDPOINT_MANAGER,
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_RECORD_SETS,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
-    MAX_TARGETS,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     EndpointProviderCapability,
     EndpointRecordSet,
-    EndpointTarget,
-    HostnameSpec,
-    TargetType,
-    merge_options,
     parse_endpoint_provider_capability,
     parse_endpoint_record_set,
 )
@@ -31,51 +25,18 @@ from controllers.api.meta import ProviderRef
 from controllers.api.provider import ProviderVersion
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
+from controllers.apps.endpoint.selection import (
+    MAX_ZONES_PER_DOMAIN,
+    Claim,
+    Placement,
+    domain_suffixes,
+    is_usable,
+    place,
+    usable_zones,
+)
 from controllers.apps.shared.context import AppContext
 from kube.informer import Informer
 from kube.objects import ObjectKey
-
-
-def domain_suffixes(hostname: str) -> Iterator[str]:
-    """Yield the hostname and its parent domains, longest first, omitting a wildcard label."""
-    rest = hostname.removeprefix("*.")
-    while rest:
-        yield rest
-        _, _, rest = rest.partition(".")
-
-
-def candidate_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
-    """Return the Zones of the longest matching domain, ordered by creation time, namespace and name."""
-    for domain in domain_suffixes(hostname):
-        found = sorted(zones_for_domain(domain), key=_creation_order)
-        if found:
-            return found
-    return []
-
-
-def select_zone(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> Zone | None:
-    """Return the oldest Zone with the longest domain that contains the hostname.
-
-    Terminating and rejected Zones are skipped. A Zone with no Accepted condition yet is eligible.
-    """
-
-    def usable(domain: str) -> list[Zone]:
-        return [zone for zone in zones_for_domain(domain) if not zone.deleting and find_zone_rejection(zone) is None]
-
-    return next(iter(candidate_zones(hostname, usable)), None)
-
-
-def find_zone_rejection(zone: Zone) -> Condition | None:
-    """Return the Zone's Accepted=False condition if it applies to the current generation."""
-    found = find_condition(zone.status.conditions, ConditionType.ACCEPTED)
-    if found is None or found.observed_generation != zone.meta.generation:
-        return None
-    return found if found.status is ConditionStatus.FALSE else None
-
-
-def _creation_order(zone: Zone) -> tuple[str, str, str]:
-    return zone.meta.creation_timestamp, zone.meta.namespace, zone.meta.name
-
 
 DOMAIN_INDEX: Final = "endpoint/domain"
 OWNER_INDEX: Final = "endpoint/owner"
@@ -121,7 +82,8 @@ class EndpointInputs:
     yet.
 
     The endpoints of one namespace that list a hostname share its RecordSets. `members` lists them. The first one
-    owns and writes the RecordSets. When it leaves, the next one relabels them, so the records are never deleted.
+    owns and writes the RecordSets in all Zones. When it leaves, the next one relabels them, so the records are never
+    deleted.
     """
 
     key: ObjectKey
@@ -132,6 +94,7 @@ class EndpointInputs:
     grantees: Mapping[str, Mapping[str, str] | None]
     context: AppContext
     informers: EndpointInformers
+    placed: dict[tuple[str, ObjectKey], Placement] = field(default_factory=dict)
 
     @property
     def live_endpoint(self) -> EndpointRecordSet | None:
@@ -146,18 +109,25 @@ class EndpointInputs:
         members = self.members.get(hostname or "")
         return not members or members[0].key == self.key
 
-    def merged(self, hostname: str) -> HostnameSpec:
-        """Combine what the members declare for a hostname."""
-        specs = _without_standby_targets([each.spec.by_hostname[hostname] for each in self.members[hostname]])
-        if len(specs) == 1:
-            return specs[0]
-        with_targets = [each for each in specs if each.targets]
-        return HostnameSpec(
-            hostname=hostname,
-            targets=_merge_targets([each.targets or () for each in with_targets]),
-            options=merge_options(each.options for each in with_targets),
-            records=tuple(chain.from_iterable(each.records for each in specs)),
-        )
+    def placements(self, hostname: str) -> list[Placement]:
+        """Return the decisions of the usable Zones with the longest matching domain, oldest first."""
+        zones = usable_zones(hostname, self.zones_for_domain)[:MAX_ZONES_PER_DOMAIN]
+        return [self.placement(hostname, zone) for zone in zones]
+
+    def placement(self, hostname: str, zone: Zone) -> Placement:
+        """Return what a Zone publishes for a hostname. The result stays the same for the whole reconcile."""
+        key = (hostname, zone.key)
+        if key not in self.placed:
+            claims = [Claim.of(each, hostname) for each in self.members.get(hostname, ())]
+            self.placed[key] = place(zone, self.zones_for_domain(zone.spec.domain_name), claims)
+        return self.placed[key]
+
+    def is_unwanted(self, hostname: str, record_set: RecordSet) -> bool:
+        """Return whether no endpoint has the hostname published in the RecordSet's Zone any more."""
+        if not self.members.get(hostname):
+            return True
+        zone = self.zone_for(record_set)
+        return zone is not None and is_usable(zone) and self.placement(hostname, zone).is_vacant
 
     def zones_for_domain(self, domain: str) -> list[Zone]:
         """Return the Zones of a domain, except those that the authority rule denies."""
@@ -184,22 +154,6 @@ class EndpointInputs:
     def record_set(self, name: str) -> RecordSet | None:
         """Look up a RecordSet in the target namespace, regardless of its owner."""
         return self.context.record_sets.get(ObjectKey(self.namespace, name))
-
-
-def _without_standby_targets(specs: list[HostnameSpec]) -> list[HostnameSpec]:
-    """Remove the standby targets if there are any others."""
-    has_active_targets = any(each.targets for each in specs if not each.standby)
-    if not has_active_targets:
-        return specs
-    return [each.model_copy(update={"targets": ()}) if each.standby else each for each in specs]
-
-
-def _merge_targets(groups: Sequence[tuple[EndpointTarget, ...]]) -> tuple[EndpointTarget, ...]:
-    """Return the addresses of all groups. A CNAME has one target, so without addresses the first group wins."""
-    addresses = dict.fromkeys(each for each in chain.from_iterable(groups) if each.type is TargetType.IP_ADDRESS)
-    if addresses:
-        return tuple(sorted(islice(addresses, MAX_TARGETS), key=lambda each: each.value))
-    return groups[0] if groups else ()
 
 
 def gather(context: AppContext, informers: EndpointInformers, key: ObjectKey, namespace: str | None) -> EndpointInputs:

@@ -1,15 +1,17 @@
 """Pure planning of the RecordSets to apply and delete for an EndpointRecordSet.
 
 A failure never deletes records. A RecordSet is deleted only when its hostname is removed, its Zone is
-terminating, or it has been replaced. A replacement in another Zone must be Programmed first; until then the old
+terminating or does not select it, or it has been replaced.
+A replacement in another Zone must be Programmed first; until then the old
 RecordSet keeps tracking the targets.
 """
 
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, ConditionType, find_condition
@@ -32,6 +34,7 @@ from controllers.api.endpoint import (
     EndpointRecords,
     Fragment,
     HostnameSpec,
+    PlacementReason,
     are_too_large,
 )
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS
@@ -41,13 +44,17 @@ from controllers.api.zone import Zone
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.inputs import (
     EndpointInputs,
-    candidate_zones,
-    find_zone_rejection,
     generated_hostnames,
     lost_conflict,
     owner_key,
     record_key,
-    select_zone,
+)
+from controllers.apps.endpoint.selection import (
+    MAX_ZONES_PER_DOMAIN,
+    PUBLISHED,
+    Placement,
+    candidate_zones,
+    find_zone_rejection,
 )
 from controllers.apps.shared.hostnames import validate_hostname
 from kube.objects import ObjectKey, ResourceRef
@@ -117,7 +124,7 @@ class GeneratedRecordSet:
 
 @dataclass(frozen=True, slots=True)
 class HostnamePlan:
-    """The Zone and desired RecordSets of a hostname, or the failure that prevents publishing it.
+    """The desired RecordSets of a hostname in one Zone, or the failure that prevents publishing it.
 
     `previous` holds the desired state of its RecordSets in Zones that it is moving out of.
     """
@@ -142,16 +149,30 @@ class HostnamePlan:
         return self if self.failure is not None else replace(self, failure=EndpointFailure(reason, message))
 
 
-def build_request(hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
-    """Select a Zone and return the conversion request for a hostname, or a failed plan."""
+Plans = Mapping[str, Sequence[HostnamePlan]]
+"""For each hostname, a plan for each Zone that publishes it, or else one failed plan without a Zone."""
+
+_FAILURE_REASONS: Final = {
+    PlacementReason.AMBIGUOUS: EndpointReason.AMBIGUOUS_ZONE,
+    PlacementReason.SOURCE_UNKNOWN: EndpointReason.SOURCE_UNKNOWN,
+}
+
+
+def build_requests(hostname: str, inputs: EndpointInputs) -> list[HostnameRequest | HostnamePlan]:
+    """Return a conversion request or a failed plan for each Zone that publishes a hostname."""
     if error := validate_hostname(hostname):
-        return _failed_plan(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")
-    zone = select_zone(hostname, inputs.zones_for_domain)
-    return build_request_for_zone(zone, hostname, inputs) if zone is not None else _plan_without_zone(hostname, inputs)
+        return [_failed_plan(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")]
+    occupied = [each for each in inputs.placements(hostname) if not each.is_vacant]
+    return [build_request(each, hostname, inputs) for each in occupied] or [plan_without_zone(hostname, inputs)]
 
 
-def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
-    """Return the conversion request for a hostname in the given Zone, or a failed plan."""
+def build_request(placement: Placement, hostname: str, inputs: EndpointInputs) -> HostnameRequest | HostnamePlan:
+    """Return the conversion request for a hostname in one Zone, or a plan that writes nothing."""
+    zone, spec = placement.zone, placement.spec
+    if placement.hold is not None:
+        return _failed_plan(hostname, zone, _FAILURE_REASONS[placement.hold.reason], placement.hold.message)
+    if spec is None:
+        return HostnamePlan(hostname, zone)
     provider = zone.spec.provider
     label = f"{provider.name}/{provider.version}"
     capabilities = inputs.capabilities_for(provider)
@@ -178,7 +199,6 @@ def build_request_for_zone(zone: Zone, hostname: str, inputs: EndpointInputs) ->
         CONVERSION_KIND,
         namespaced=False,
     )
-    spec = inputs.merged(hostname)
     return HostnameRequest(zone, api, spec, _conversion_input(spec, zone))
 
 
@@ -220,12 +240,12 @@ def plan_hostname(
 
 def report_unused_targets(plan: HostnamePlan, inputs: EndpointInputs) -> HostnamePlan:
     """Mark the plan as failed if merging dropped any of this endpoint's targets."""
-    if inputs.endpoint is None:
+    if plan.zone is None:
         return plan
-    own = inputs.endpoint.spec.by_hostname[plan.hostname]
-    if own.standby or set(own.targets or ()).issubset(inputs.merged(plan.hostname).targets or ()):
+    placement = inputs.placement(plan.hostname, plan.zone)
+    if placement.spec is None or set(placement.verdicts[inputs.key].targets).issubset(placement.spec.targets or ()):
         return plan
-    other = next(each.meta.name for each in inputs.members[plan.hostname] if each.key != inputs.key)
+    other = next(key.name for key, each in placement.verdicts.items() if key != inputs.key and each.targets)
     message = f"The targets cannot be merged with those of EndpointRecordSet {other}. Remove the hostname from one."
     return plan.with_failure(EndpointReason.TARGET_CONFLICT, message)
 
@@ -279,17 +299,35 @@ def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[R
     return {kind: EndpointRecords(type=kind, rdata=tuple(sorted(rdata))).body() for kind, rdata in texts.items()}
 
 
-def _plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
-    found = candidate_zones(hostname, inputs.zones_for_domain)
-    for zone in found:
+def plan_without_zone(hostname: str, inputs: EndpointInputs) -> HostnamePlan:
+    """Return the failed plan that explains why no Zone publishes this endpoint's hostname."""
+    placements = inputs.placements(hostname)
+    if placements:
+        zones = inputs.zones_for_domain(placements[0].zone.spec.domain_name)[:MAX_ZONES_PER_DOMAIN]
+        willing = [each for each in zones if inputs.placement(hostname, each).verdicts[inputs.key].reason in PUBLISHED]
+        return _explain_unusable(hostname, willing) or _explain_refusals(hostname, placements, inputs.key)
+    message = "No Zone matches the hostname. Create a Zone for its domain."
+    not_found = _failed_plan(hostname, None, EndpointReason.ZONE_NOT_FOUND, message)
+    return _explain_unusable(hostname, candidate_zones(hostname, inputs.zones_for_domain)) or not_found
+
+
+def _explain_unusable(hostname: str, zones: Sequence[Zone]) -> HostnamePlan | None:
+    for zone in zones:
         failure = find_zone_rejection(zone)
         if failure is not None and not zone.deleting:
             message = f"Zone {zone.key} is not accepted: {failure.message or failure.reason}"
             return _failed_plan(hostname, None, EndpointReason.ZONE_NOT_ACCEPTED, message)
-    if found:
-        return _failed_plan(hostname, None, EndpointReason.ZONE_DELETING, f"Zone {found[0].key} is being deleted.")
+    if zones:
+        return _failed_plan(hostname, None, EndpointReason.ZONE_DELETING, f"Zone {zones[0].key} is being deleted.")
+    return None
+
+
+def _explain_refusals(hostname: str, placements: Sequence[Placement], endpoint: ObjectKey) -> HostnamePlan:
+    verdicts = {each.zone.key: each.verdicts[endpoint] for each in placements}
+    is_excluded = any(each.reason is PlacementReason.ADDRESSES_EXCLUDED for each in verdicts.values())
+    reason = EndpointReason.ADDRESSES_EXCLUDED if is_excluded else EndpointReason.NOT_SELECTED
     return _failed_plan(
-        hostname, None, EndpointReason.ZONE_NOT_FOUND, "No Zone matches the hostname. Create a Zone for its domain."
+        hostname, None, reason, " ".join(f"Zone {key}: {each.message}" for key, each in verdicts.items())
     )
 
 
@@ -397,31 +435,41 @@ def _contains_all(existing: Mapping[str, str], desired: Mapping[str, str]) -> bo
     return all(existing.get(name) == value for name, value in desired.items())
 
 
-def previous_zones(plan: HostnamePlan, inputs: EndpointInputs) -> list[Zone]:
-    """Return the other Zones that still have RecordSets for the hostname, except terminating ones."""
+def previous_zones(hostname: str, inputs: EndpointInputs) -> list[Zone]:
+    """Return the Zones that the hostname is moving out of: they have its RecordSets, and are not terminating."""
+    current = {each.zone.key for each in inputs.placements(hostname)}
     found: dict[ObjectKey, Zone] = {}
-    for existing in inputs.record_sets_for(plan.hostname):
+    for existing in inputs.record_sets_for(hostname):
         zone = inputs.zone_for(existing)
         if zone is None or zone.deleting or existing.deleting:
             continue
-        if plan.zone is None or zone.key != plan.zone.key:
+        if zone.key not in current:
             found[zone.key] = zone
     return list(found.values())
 
 
 def removed_hostnames(inputs: EndpointInputs) -> Iterator[str]:
-    """Yield the hostnames that no endpoint lists, but that still have records in a Zone that is not terminating."""
-    for hostname, members in inputs.members.items():
-        for each in () if members else inputs.record_sets_for(hostname):
+    """Yield the hostnames that are no longer wanted in a Zone that has their records and is not terminating."""
+    for hostname in inputs.members:
+        for each in inputs.record_sets_for(hostname):
             zone = inputs.zone_for(each)
-            if CORE_FINALIZER in each.meta.finalizers and not each.deleting and zone is not None and not zone.deleting:
+            is_published = CORE_FINALIZER in each.meta.finalizers and not each.deleting
+            if is_published and zone is not None and not zone.deleting and inputs.is_unwanted(hostname, each):
                 yield hostname
                 break
 
 
-def find_orphans(inputs: EndpointInputs, plans: Mapping[str, HostnamePlan]) -> Iterator[RecordSet]:
+def without_removed(inputs: EndpointInputs, hostnames: Iterable[str]) -> EndpointInputs:
+    """Hide the unwanted RecordSets of some hostnames, so that they are not deleted yet."""
+    by_hostname = dict(inputs.by_hostname)
+    for name in hostnames:
+        by_hostname[name] = [each for each in by_hostname[name] if not inputs.is_unwanted(name, each)]
+    return replace(inputs, by_hostname=by_hostname)
+
+
+def find_orphans(inputs: EndpointInputs, plans: Plans) -> Iterator[RecordSet]:
     """Yield the generated RecordSets that can be deleted."""
-    desired = {record_set.key for plan in plans.values() for record_set in plan.desired}
+    desired = {record_set.key for plan in chain.from_iterable(plans.values()) for record_set in plan.desired}
     for hostname, generated in inputs.by_hostname.items():
         for existing in generated:
             if (
@@ -432,9 +480,7 @@ def find_orphans(inputs: EndpointInputs, plans: Mapping[str, HostnamePlan]) -> I
                 yield existing
 
 
-def _is_orphaned(
-    existing: RecordSet, hostname: str | None, plans: Mapping[str, HostnamePlan], inputs: EndpointInputs
-) -> bool:
+def _is_orphaned(existing: RecordSet, hostname: str | None, plans: Plans, inputs: EndpointInputs) -> bool:
     """Return whether a RecordSet that is no longer desired is safe to delete."""
     if not inputs.is_writer(hostname):
         return existing.meta.namespace != inputs.namespace  # The owner takes over the others.
@@ -442,14 +488,20 @@ def _is_orphaned(
         return True
     if hostname is None:
         return False  # Both the Zone and the hostname annotation are missing.
-    zone, plan = inputs.zone_for(existing), plans.get(hostname)
-    if plan is None or (zone is not None and zone.deleting):
+    zone = inputs.zone_for(existing)
+    if hostname not in plans or (zone is not None and zone.deleting):
         return True
-    if not plan.resolved or plan.zone is None:
+    return inputs.is_unwanted(hostname, existing) or _is_replaced(existing, zone, plans[hostname])
+
+
+def _is_replaced(existing: RecordSet, zone: Zone | None, plans: Sequence[HostnamePlan]) -> bool:
+    """Return whether the plans have taken the place of a RecordSet, in its own Zone or in others."""
+    for plan in plans:
+        if zone is not None and plan.zone is not None and plan.zone.key == zone.key:
+            return plan.resolved
+    if not all(plan.resolved for plan in plans):
         return False
-    if zone is not None and zone.key == plan.zone.key:
-        return True
     if zone is not None and find_zone_rejection(zone) is not None:
         # A rejected Zone keeps serving the records that it already has, and may be accepted again.
         return CORE_FINALIZER not in existing.meta.finalizers
-    return plan.programmed
+    return all(plan.programmed for plan in plans)

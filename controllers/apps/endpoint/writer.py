@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any, Final
 
 import structlog
@@ -44,6 +45,7 @@ from controllers.apps.endpoint.plan import (
     COPIED_ANNOTATIONS,
     GeneratedRecordSet,
     HostnamePlan,
+    Plans,
     find_orphans,
     hashed_name,
 )
@@ -244,27 +246,25 @@ class RecordSetWriter:
         self._client = client
         self._retirement = retirement
 
-    async def apply(
-        self, inputs: EndpointInputs, plans: dict[str, HostnamePlan]
-    ) -> tuple[dict[str, HostnamePlan], bool]:
+    async def apply(self, inputs: EndpointInputs, plans: Plans) -> tuple[Plans, bool]:
         """Apply the plans and delete orphaned RecordSets.
 
         Returns the plans with API rejections recorded as failures, and whether a write to a previous Zone was
         rejected. Raises KubeError for retryable errors.
         """
-        after = dict(plans)
-        plans = {hostname: plan for hostname, plan in plans.items() if inputs.is_writer(hostname)}
+        after = {hostname: list(each) for hostname, each in plans.items()}
+        plans = {hostname: each for hostname, each in plans.items() if inputs.is_writer(hostname)}
         to_delete = list(find_orphans(inputs, plans))
-        desired = [each for plan in plans.values() for each in plan.desired]
-        previous = _retained([each for plan in plans.values() for each in plan.previous], to_delete)
+        own = list(chain.from_iterable(plans.values()))
+        desired = [each for plan in own for each in plan.desired]
+        previous = _retained([each for plan in own for each in plan.previous], to_delete)
         await self._retirement.create_withdrawals(inputs, [*desired, *previous], to_delete)
 
-        async def apply_all(plan: HostnamePlan) -> None:
-            after[plan.hostname] = await self._apply_hostname(plan)
+        async def apply_all(hostname: str) -> None:
+            after[hostname] = [await self._apply_hostname(plan) for plan in plans[hostname]]
 
-        await run_concurrently(
-            apply_all(plan) for plan in plans.values() if not all(each.up_to_date for each in plan.desired)
-        )
+        outdated = dict.fromkeys(plan.hostname for plan in own if not all(each.up_to_date for each in plan.desired))
+        await run_concurrently(map(apply_all, outdated))
         rejected: list[GeneratedRecordSet] = []
         await run_concurrently(self._apply_previous(each, rejected) for each in previous if not each.up_to_date)
         await run_concurrently(self._delete(each) for each in list(find_orphans(inputs, after)))

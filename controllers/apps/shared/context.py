@@ -16,6 +16,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal
 from controllers.api.zone import Zone
 from controllers.apps.shared.deletion_delay import DeletionDelay
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
@@ -79,6 +80,7 @@ class SourceContext:
     enabled: frozenset[str]
     ingress_classes: frozenset[str]
     deletion_delay: DeletionDelay
+    filter: SourceFilter = NO_FILTER
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from controllers.api.endpoint import EndpointRecordSet
+from controllers.apps.endpoint.status import find_warnings
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import DesiredEndpoint, Published
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner
@@ -23,6 +24,10 @@ CACHE_SYNC_RETRY_S: Final = 2.0
 class SourceObject(Protocol):
     @property
     def meta(self) -> ObjectMeta: ...
+
+    @property
+    def ignored(self) -> bool:
+        """Whether the manager's label or annotation filter excludes the object."""
 
 
 T = TypeVar("T", bound=SourceObject)
@@ -90,7 +95,7 @@ class SourceController(Generic[T]):
             obj = source.objects.get(key)
             existing = self._endpoints.get(endpoint_key(source.ref, key))
             desired = None
-            if obj is not None and not obj.meta.deleting:
+            if obj is not None and not obj.meta.deleting and not obj.ignored:
                 desired = source.plan(obj, existing.spec.by_hostname if existing is not None else {})
         if obj is not None and desired is not None:
             return await self._writer.sync(obj.meta, desired, existing)
@@ -99,8 +104,9 @@ class SourceController(Generic[T]):
         return None
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
-        """Yield the owner, ignoring status-only updates."""
+        """Yield the owner, ignoring status updates that bring no new warnings."""
         metas = [each.meta for each in old_and_new(change)]
         states = [(each.uid, each.generation, each.labels, each.annotations, each.deleting) for each in metas]
-        if len(states) == 1 or states[0] != states[1]:
+        warnings = [list(find_warnings(each.status)) for each in old_and_new(change)]
+        if len(states) == 1 or states[0] != states[1] or warnings[0] != warnings[1]:
             yield from (owner for each in metas if (owner := find_owner(self._source.ref, each)) is not None)

@@ -5,10 +5,13 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final
 
 from controllers.api.endpoint import CONVERTED_TYPES, EXPECTED_RECORDS_SIZE, EndpointRecords, TargetType, merge_options
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import (
     MAX_LIST_ITEMS,
@@ -26,6 +29,7 @@ from controllers.apps.source.plan import (
     Published,
     SourceWarning,
     Targets,
+    build_origin,
     classify_targets,
 )
 from kube.informer import Informer
@@ -52,10 +56,13 @@ class DnsEndpoint:
     meta: ObjectMeta
     entries: Mapping[str, Sequence[Entry]]
     too_large: bool = False
+    ignored: bool = False
 
 
-def parse_dns_endpoint(obj: Mapping[str, Any]) -> DnsEndpoint:
+def parse_dns_endpoint(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> DnsEndpoint:
     meta = ObjectMeta.parse(obj)
+    if source_filter.ignores(obj):
+        return DnsEndpoint(meta, {}, ignored=True)
     items = [item for item in (obj.get("spec") or {}).get("endpoints") or () if item]
     if _is_too_large(items):
         return DnsEndpoint(meta, {}, too_large=True)
@@ -107,7 +114,8 @@ def plan_dns_endpoint(obj: DnsEndpoint, published: Published) -> DesiredEndpoint
             hostnames[hostname] = KEEP if blocked else _plan_hostname(entries)
         except ValueError as error:
             hostnames[hostname] = DesiredHostname(Targets(errors=(f"{hostname}: {error}",)))
-    return annotations.apply(DesiredEndpoint(hostnames, skipped, warnings), published)
+    origin = build_origin(SourceKind.DNS_ENDPOINT, obj.meta, inferred=False)
+    return annotations.apply(DesiredEndpoint(hostnames, skipped, warnings).with_origin(origin), published)
 
 
 def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
@@ -152,7 +160,7 @@ def _quote_text(text: str) -> str:
 
 
 def _attach(context: SourceContext) -> AttachedApp:
-    objects = Informer(context.app.client, DNS_ENDPOINTS, parse_dns_endpoint)
+    objects = Informer(context.app.client, DNS_ENDPOINTS, partial(parse_dns_endpoint, source_filter=context.filter))
     return Source(DNS_ENDPOINTS, objects, plan_dns_endpoint).attach(context)
 
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 from typing import Any, Final
 
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
@@ -20,15 +22,18 @@ from controllers.apps.source.gateway_plan import (
     allows_namespace,
     could_attach,
     evaluate_route,
+    find_unsupported_parents,
     parse_gateway,
     parse_route,
     plan_endpoint,
     route_hostnames,
 )
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published
-from controllers.apps.source.writer import endpoint_key
+from controllers.apps.source.writer import MAX_WARNING_EVENTS, endpoint_key
+from controllers.runtime.controller import Controller, Watches
+from controllers.runtime.recorder import EventType
 from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta
+from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 
 POLL_S: Final = 1.0
 GATEWAY_INDEX: Final = "gateway"
@@ -47,7 +52,7 @@ class GatewayPlanner:
             Informer(
                 context.app.client,
                 ref,
-                partial(parse_route, ref=ref),
+                partial(parse_route, ref=ref, source_filter=context.filter),
                 other_versions=["v1alpha2"] if ref != HTTP_ROUTES else [],
             )
             for ref, name in ROUTE_SOURCES.items()
@@ -79,6 +84,20 @@ class GatewayPlanner:
         if moving or loading:
             return replace(desired, hostnames={**desired.hostnames, **moving}, requeue_after_s=POLL_S)
         return desired
+
+    def watch_parents(self, watches: Watches) -> Controller[ObjectKey]:
+        """Create the controller that warns of unsupported parents. No Gateway's reconcile would see such a route."""
+
+        async def reconcile(key: ObjectKey) -> None:
+            for route in filter(None, (routes.get(key) for routes in self._routes)):
+                regarding = ObjectReference.from_meta(route.ref, route.meta)
+                for each in islice(find_unsupported_parents(route), MAX_WARNING_EVENTS):
+                    self._context.recorder.event(regarding, EventType.WARNING, each.reason, each.message)
+
+        controller = Controller("endpoint-route-parents", reconcile, workers=1)
+        for routes in self._routes:
+            watches.watch(routes, _map_changed_spec, controller)
+        return controller
 
     def _may_have_unread_route(self, gateway: Gateway, labels: NamespaceLabels) -> bool:
         """Return whether a route that has never been decoded is in a namespace that the Gateway allows."""
@@ -124,12 +143,26 @@ def _map_route(change: Change[Route]) -> Iterator[ObjectKey]:
             yield from _parent_gateways(each)
 
 
+def _map_changed_spec(change: Change[Route]) -> list[ObjectKey]:
+    old, new = change.old, change.new
+    is_status_update = old is not None and new is not None and old.meta.generation == new.meta.generation
+    return [] if is_status_update else [change.key]
+
+
 def _parent_gateways(route: Route) -> tuple[ObjectKey, ...]:
     return tuple(dict.fromkeys(parent.key for parent in route.parents if parent.is_gateway))
 
 
 def _attach(context: SourceContext) -> AttachedApp:
-    return GatewayPlanner(context).source.attach(context)
+    planner = GatewayPlanner(context)
+    app = planner.source.attach(context)
+
+    @contextmanager
+    def lead() -> Iterator[Sequence[Controller[Any]]]:
+        with app.lead() as controllers, closing(Watches()) as watches:
+            yield (*controllers, planner.watch_parents(watches))
+
+    return replace(app, lead=lead)
 
 
 GATEWAY_SOURCES: Final = tuple(

@@ -14,11 +14,15 @@ from typing import Any, Final
 
 from controllers.api.endpoint import (
     MAX_HOSTNAMES,
+    MAX_ORIGINS,
     EndpointOptions,
     EndpointReason,
+    Origin,
     merge_options,
 )
 from controllers.api.meta import LabelSelector, selector_matches
+from controllers.api.zone_sources import SourceKind
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.shared.hostnames import (
     MAX_SKIPPED_HOSTNAMES,
     SkippedHostname,
@@ -32,6 +36,7 @@ from controllers.apps.source.plan import (
     Published,
     SourceWarning,
     Targets,
+    build_origin,
     classify_targets,
     parse_targets,
 )
@@ -44,6 +49,9 @@ GRPC_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "grpcroutes", "GRPCRou
 TLS_ROUTES: Final = ResourceRef(GATEWAY_API_GROUP, "v1", "tlsroutes", "TLSRoute")
 ROUTE_SOURCES: Final = {HTTP_ROUTES: "gateway", GRPC_ROUTES: "grpcroute", TLS_ROUTES: "tlsroute"}
 """The name of the source that reads each kind of route."""
+ORIGIN_BUDGET_CHARS: Final = 300_000
+"""The space in a Gateway's EndpointRecordSet for the labels of routes. Each hostname gets an equal share."""
+_ORIGIN_OVERHEAD_CHARS: Final = 80
 PROTOCOLS: Final = {HTTP_ROUTES: ("HTTP", "HTTPS"), GRPC_ROUTES: ("HTTP", "HTTPS"), TLS_ROUTES: ("TLS",)}
 
 
@@ -70,6 +78,8 @@ class Gateway:
     annotations: Annotations
     listeners: tuple[Listener, ...]
     addresses: Targets
+    ignored: bool = False
+    """Always false. Filters apply to the routes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,10 +118,11 @@ class Route:
     hostnames: tuple[str, ...]
     parents: tuple[ParentRef, ...]
     parent_statuses: tuple[RouteParentStatus, ...]
+    ignored: bool = False
 
     @property
     def active(self) -> bool:
-        return not (self.meta.deleting or self.annotations.excluded)
+        return not (self.meta.deleting or self.ignored or self.annotations.excluded)
 
 
 def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
@@ -124,7 +135,9 @@ def parse_gateway(obj: Mapping[str, Any]) -> Gateway:
     return Gateway(meta, annotations, tuple(map(_parse_listener, listeners)), targets)
 
 
-def parse_route(obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES) -> Route:
+def parse_route(
+    obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES, source_filter: SourceFilter = NO_FILTER
+) -> Route:
     """Parse a route of kind `ref`. Raises ValueError or KeyError if it is malformed."""
     meta = ObjectMeta.parse(obj)
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
@@ -139,6 +152,7 @@ def parse_route(obj: Mapping[str, Any], ref: ResourceRef = HTTP_ROUTES) -> Route
         annotations.select_hostnames(spec.get("hostnames") or ([] if annotations.hostname_source else [""])),
         tuple(_parse_parent_ref(each, meta.namespace) for each in spec.get("parentRefs") or ()),
         tuple(found for each in status.get("parents") or () for found in _parse_parent_statuses(each, meta.namespace)),
+        source_filter.ignores(obj),
     )
 
 
@@ -322,6 +336,7 @@ class _HostnameRequests:
         self._published = published
         self._options: dict[str, list[EndpointOptions]] = {}
         self._sources: dict[str, set[str]] = {}
+        self._origins: dict[str, list[Origin]] = {}
         self._frozen: set[str] = set()
         self._skipped = _SkippedHostnames()
         self._disallowed = _SkippedHostnames()
@@ -333,6 +348,8 @@ class _HostnameRequests:
             if unread := {each for each in spec.sources or ["gateway"] if each in unread_sources}:
                 self._options[name] = [spec.options]
                 self._sources[name] = unread
+                kinds = {ref.kind for ref, source in ROUTE_SOURCES.items() if source in unread}
+                self._origins[name] = [each for each in spec.origins or () if each.kind in kinds]
 
     def add_route(self, route: Route, evaluation: RouteEvaluation, labels: Mapping[str, str] | None) -> None:
         """Record a route's hostnames, and the reasons for those that it cannot have."""
@@ -348,8 +365,12 @@ class _HostnameRequests:
                 return
             # While its acceptance is unknown, a route keeps its published hostnames but gets no new ones.
             requested = matched & self._published.keys()
+        gateway = self._gateway
+        inferred = not gateway.annotations.targets
+        origin = build_origin(SourceKind(route.ref.kind), route.meta, inferred=inferred, gateway=gateway.meta.name)
         for name in requested:
             self._sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
+            self._origins.setdefault(name, []).append(origin)
         if route.annotations.blockers:
             self._skipped.add(route, route.annotations.skip(requested))
             self._frozen |= requested & self._published.keys()
@@ -365,12 +386,44 @@ class _HostnameRequests:
             # The field is omitted in the usual case of only HTTPRoutes. `keep_unread` reads it back that way.
             sources = None if self._sources[name] == {"gateway"} else tuple(sorted(self._sources[name]))
             merged = merge_options(options + retained)
-            hostnames[name] = DesiredHostname(self._gateway.addresses, merged, sources=sources)
+            origins = limit_origins(self._origins[name], ORIGIN_BUDGET_CHARS // min(len(self._options), MAX_HOSTNAMES))
+            hostnames[name] = DesiredHostname(self._gateway.addresses, merged, sources=sources, origins=origins or None)
         return hostnames
 
     def select_skipped(self, accepted: Container[str]) -> list[SkippedHostname]:
         """Return the status entries for the hostnames outside `accepted`, in order of importance."""
         return self._skipped.select(accepted) + self._disallowed.select(accepted)
+
+
+def limit_origins(origins: Iterable[Origin], budget_chars: int) -> tuple[Origin, ...]:
+    """Return the distinct origins of a hostname. The largest ones lose their labels if they exceed the budget."""
+    with_labels: list[Origin] = []
+    without_labels: dict[SourceKind, Origin] = {}
+    for origin in sorted(origins, key=_origin_chars):
+        if origin in with_labels:
+            continue
+        budget_chars -= _origin_chars(origin)
+        if budget_chars >= 0 and len(with_labels) < MAX_ORIGINS - len(ROUTE_SOURCES) and not origin.labels_omitted:
+            with_labels.append(origin)
+        else:
+            without_labels[origin.kind] = origin.model_copy(update={"labels": None, "labels_omitted": True})
+    return (*with_labels, *without_labels.values())
+
+
+def _origin_chars(origin: Origin) -> int:
+    return _ORIGIN_OVERHEAD_CHARS + sum(len(key) + len(value) + 6 for key, value in (origin.labels or {}).items())
+
+
+def find_unsupported_parents(route: Route) -> Iterator[SourceWarning]:
+    """Yield a warning for each parent whose addresses the route's hostnames cannot get."""
+    for parent in route.parents:
+        is_mesh_route = parent.kind == "Service" and not any(route.hostnames)  # It does not ask for a DNS name.
+        if route.active and not parent.is_gateway and not is_mesh_route:
+            message = (
+                f"The parent {parent.kind} {parent.key} is not supported, so no records point to it. "
+                "Attach the route to a Gateway, or declare its hostnames in an EndpointRecordSet."
+            )
+            yield SourceWarning("EndpointParentUnsupported", message)
 
 
 class _SkippedHostnames:

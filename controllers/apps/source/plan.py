@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from controllers.api.endpoint import (
@@ -15,10 +15,12 @@ from controllers.api.endpoint import (
     EndpointRecords,
     EndpointTarget,
     HostnameSpec,
+    Origin,
     TargetType,
 )
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames, SkippedHostname, partition_hostnames
-from kube.objects import ObjectReference
+from kube.objects import ObjectMeta, ObjectReference
 from zonemodel.name import validate_domain_name
 from zonemodel.records.address import format_address
 
@@ -112,6 +114,14 @@ class DesiredHostname:
     keep_s: float | None = None
     standby: bool = False
     sources: tuple[str, ...] | None = None
+    origins: tuple[Origin, ...] | None = None
+
+
+def build_origin(kind: SourceKind, meta: ObjectMeta, *, inferred: bool, **fields: str | None) -> Origin:
+    """Describe a source object. Its targets are `inferred` unless the user has written them down for DNS."""
+    return Origin.model_validate(
+        {"kind": kind, "labels": dict(meta.labels) or None, "inferred": inferred or None, **fields}
+    )
 
 
 KEEP: Final = DesiredHostname(keep_s=math.inf)
@@ -133,6 +143,13 @@ class DesiredEndpoint:
     skipped: Sequence[SkippedHostname] = ()
     warnings: Sequence[SourceWarning] = ()
     requeue_after_s: float | None = None
+
+    def with_origin(self, origin: Origin) -> DesiredEndpoint:
+        """Return the endpoint with `origin` as the object that requests all its hostnames."""
+        hostnames = {
+            name: each if each is KEEP else replace(each, origins=(origin,)) for name, each in self.hostnames.items()
+        }
+        return replace(self, hostnames=hostnames)
 
     def partition(self, published: Container[str]) -> Hostnames:
         """Split the hostnames into those to publish and those to report as skipped."""

@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
+from functools import partial
 from itertools import chain, islice, product
 from typing import Any, Final
 
 from controllers.api.endpoint import MAX_HOSTNAMES
 from controllers.api.group import ENDPOINT_SLICES, SERVICES
+from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
+from controllers.apps.shared.filters import NO_FILTER, SourceFilter
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, is_loading
 from controllers.apps.source.plan import (
@@ -20,6 +23,7 @@ from controllers.apps.source.plan import (
     Published,
     SourceWarning,
     Targets,
+    build_origin,
     classify_targets,
     load_balancer_targets,
     merge_targets,
@@ -50,6 +54,7 @@ class Service:
     selector: Mapping[str, str]
     local_traffic: bool
     publish_not_ready: bool
+    ignored: bool = False
 
     @property
     def has_hostnames(self) -> bool:
@@ -91,7 +96,7 @@ class Backend:
     ready: bool
 
 
-def parse_service(obj: Mapping[str, Any]) -> Service:
+def parse_service(obj: Mapping[str, Any], source_filter: SourceFilter = NO_FILTER) -> Service:
     meta, spec = ObjectMeta.parse(obj), obj.get("spec") or {}
     cluster_ip = parse_targets({spec.get("clusterIP", "")} - {"", "None"}, ())
     external_ips = spec.get("externalIPs")
@@ -119,6 +124,7 @@ def parse_service(obj: Mapping[str, Any]) -> Service:
         selector=selector,
         local_traffic=spec.get("externalTrafficPolicy") == "Local",
         publish_not_ready=bool(spec.get("publishNotReadyAddresses")),
+        ignored=source_filter.ignores(obj),
     )
 
 
@@ -170,7 +176,7 @@ class ServicePlanner:
     def __init__(self, context: SourceContext) -> None:
         client = context.app.client
         self._enabled = context.enabled
-        self._services = Informer(client, SERVICES, parse_service)
+        self._services = Informer(client, SERVICES, partial(parse_service, source_filter=context.filter))
         self._services.add_index(SOURCE_INDEX, lambda each: [each.source] if each.has_hostnames else [])
         self._services.add_index(NAMESPACE_INDEX, lambda each: [each.meta.namespace] if each.has_hostnames else [])
         self._nodes = Informer(client, NODES, _parse_node)
@@ -200,7 +206,8 @@ class ServicePlanner:
             targets = [each.targets for each in (hostnames.get(name), desired) if each is not None]
             hostnames[name] = replace(desired, targets=merge_targets(targets))
         desired_endpoint = DesiredEndpoint(hostnames, warnings=[*public.warnings, *internal.warnings])
-        return annotations.apply(desired_endpoint, published)
+        origin = build_origin(SourceKind.SERVICE, service.meta, inferred=not annotations.targets)
+        return annotations.apply(desired_endpoint.with_origin(origin), published)
 
     def _plan_names(
         self, service: Service, names: Sequence[str], published: Published, *, internal: bool

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Mapping, Sequence
+from typing import Final, TypeVar
 
 import structlog
 
@@ -14,7 +14,6 @@ from controllers.api.endpoint import (
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
     MAX_LABEL_CHARS,
-    NO_OPTIONS,
     OMITTED_HOSTNAMES_ANNOTATION,
     RETIREMENT_ANNOTATION,
     EndpointRecordSet,
@@ -23,6 +22,7 @@ from controllers.api.endpoint import (
 )
 from controllers.apps.endpoint.generated import write_generated
 from controllers.apps.endpoint.plan import hashed_name
+from controllers.apps.endpoint.status import find_warnings
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
@@ -31,8 +31,11 @@ from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import delete_unchanged
 from kube.errors import BadRequest, Forbidden, Invalid, NotFound, TooLarge
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference, ResourceRef
+from zonemodel.model import Model
 
 _log = structlog.get_logger(__name__)
+
+M = TypeVar("M", bound=Model)
 
 NO_TARGETS_GRACE_S: Final = 300.0
 MAX_WARNING_EVENTS: Final = 10
@@ -99,6 +102,8 @@ class EndpointWriter:
         valid = {name: desired.hostnames[name] for name in hostnames.published}
         errors = dict.fromkeys(error for each in valid.values() for error in each.targets.errors[:MAX_WARNING_EVENTS])
         self._warn(owner, *desired.warnings, *(SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors))
+        if existing is not None and existing.status.observed_generation == existing.meta.generation:
+            self._warn(owner, *(SourceWarning(*each) for each in find_warnings(existing.status)))
         specs, delay_s = self._resolve(owner.key, valid, published)
         if not specs:
             messages = (f"{each.hostname}: {each.message}" for each in hostnames.skipped)
@@ -205,16 +210,29 @@ def _build_hostname(name: str, desired: DesiredHostname) -> HostnameSpec:
         options=desired.options,
         records=desired.records,
         sources=desired.sources,
+        standby=desired.standby or None,
+        origins=desired.origins,
     )
 
 
 def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
-    """Build a spec with the most common targets, and overrides for the hostnames that need more."""
-    targets = Counter(each.targets or () for each in hostnames).most_common(1)[0][0]
-    overrides = tuple(
-        each.model_copy(update={"targets": None}) if each.targets == targets else each
-        for each in hostnames
-        if each.targets != targets or each.options != NO_OPTIONS or each.records or each.sources or each.standby
-    )
+    """Build a spec with the most common targets and origins, and overrides for the hostnames that need more."""
+    targets = _most_common([each.targets or () for each in hostnames])
+    origins = _most_common([each.origins or () for each in hostnames])
+    overrides = []
+    for each in hostnames:
+        own_targets = None if each.targets == targets else each.targets
+        own_origins = None if (each.origins or ()) == origins else each.origins or ()
+        override = each.model_copy(update={"targets": own_targets, "origins": own_origins})
+        if override.dump() != HostnameSpec(hostname=each.hostname).dump():
+            overrides.append(override)
     names = tuple(each.hostname for each in hostnames)
-    return EndpointRecordSetSpec(hostnames=names, targets=targets, overrides=overrides or None)
+    return EndpointRecordSetSpec(
+        hostnames=names, targets=targets, overrides=tuple(overrides) or None, origins=origins or None
+    )
+
+
+def _most_common(groups: Sequence[tuple[M, ...]]) -> tuple[M, ...]:
+    # Labels make a model unhashable, so the text is counted.
+    texts = [repr(each) for each in groups]
+    return groups[texts.index(Counter(texts).most_common(1)[0][0])]

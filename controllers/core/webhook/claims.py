@@ -35,6 +35,7 @@ from controllers.core.providercontract.field import (
     validate_immutable,
     validate_reference,
 )
+from controllers.core.webhook.zone_sources import validate_sources
 from zonemodel.field import (
     Field,
     FieldError,
@@ -157,7 +158,7 @@ def require_selector(selector: Field) -> Iterator[FieldError]:
         return
     labels, expressions = selector.child("matchLabels"), selector.child("matchExpressions")
     if not labels.names() and not expressions.size:
-        yield selector.error(f"{allowed} (an empty selector would match every namespace)")
+        yield selector.error(f"{allowed} (an empty selector would match every namespace or object)")
     yield from _validate_labels(labels)
     if expressions.size:
         yield from _validate_requirements(expressions)
@@ -431,6 +432,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
     errors += rules.validate()
     errors += validate_host(spec.child("domainName"))
     errors += validate_grants(spec.child("allowedRecordSets"))
+    errors += validate_sources(spec.child("sources"), require_selector)
     errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)
     return errors or rules.failures
 

@@ -32,6 +32,15 @@
 {{- range (.Values.endpoint.ingressSource).classes }}
 - --ingress-class={{ . }}
 {{- end }}
+{{- if (.Values.endpoint.ingressSource).ignoreTLSSpec }}
+- --ignore-ingress-tls-spec
+{{- end }}
+{{- with .Values.endpoint.labelFilter }}
+- {{ printf "--label-filter=%s" . | quote }}
+{{- end }}
+{{- with .Values.endpoint.annotationFilter }}
+- {{ printf "--annotation-filter=%s" . | quote }}
+{{- end }}
 {{- with .Values.tracing.endpoint }}
 - --traces-endpoint={{ . }}
 {{- end }}

@@ -19,7 +19,7 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.inputs import EndpointInformers, EndpointInputs, gather
-from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_request, plan_hostname
+from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_requests, plan_hostname
 from controllers.apps.shared.context import AppContext
 from controllers.core.declaration.grant import evaluate_grants
 from controllers.core.withdrawal.informer import WithdrawalInformers
@@ -78,8 +78,11 @@ class Caches:
         store(core.namespaces, NAMESPACE, {}, namespace="")
         store(self.informers.capabilities, "hosted", HOSTED.capability(), namespace="")
 
-    def zone(self, name: str = "zone", status: object = None, **metadata: Any) -> Zone:
-        spec = {"domainName": "example.test", "zoneClassRef": {"name": "class"}, "provider": HOSTED.provider.dump()}
+    def zone(
+        self, name: str = "zone", status: object = None, spec: Mapping[str, Any] | None = None, **metadata: Any
+    ) -> Zone:
+        defaults = {"domainName": "example.test", "zoneClassRef": {"name": "class"}, "provider": HOSTED.provider.dump()}
+        spec = {**defaults, **(spec or {})}
         return store(self.context.zones, name, {"spec": spec, "status": status}, **metadata)
 
     def endpoint(
@@ -114,7 +117,7 @@ class Caches:
 
     def plan(self, endpoint: str = "one") -> HostnamePlan:
         inputs = self.inputs(endpoint)
-        request = build_request(HOSTNAME, inputs)
+        request = build_requests(HOSTNAME, inputs)[0]
         if not isinstance(request, HostnameRequest):
             return request
         fragments = HOSTED.convert(request.input) if request.input else ()

@@ -12,20 +12,22 @@ from controllers.api.condition import STALLED
 from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL, EndpointReason
 from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.apps.endpoint import writer
-from controllers.apps.endpoint.controller import RECORDS_RETAINED_MESSAGE, EndpointController, build_status
+from controllers.apps.endpoint.controller import EndpointController
 from controllers.apps.endpoint.conversion_api import parse_front_proxy
 from controllers.apps.endpoint.conversion_client import CACHE_TTL_S, EndpointConversionClient, EndpointFailure
-from controllers.apps.endpoint.inputs import find_zone_rejection, owner_key
+from controllers.apps.endpoint.inputs import owner_key
 from controllers.apps.endpoint.plan import (
     HostnamePlan,
     HostnameRequest,
-    build_request,
+    build_requests,
     find_orphans,
     previous_zones,
     removed_hostnames,
     report_unused_targets,
 )
 from controllers.apps.endpoint.resources import MAX_OVERRIDE_TARGETS, validate_endpoint
+from controllers.apps.endpoint.selection import find_zone_rejection
+from controllers.apps.endpoint.status import RECORDS_RETAINED_MESSAGE, build_status
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.informer import Change
@@ -34,7 +36,7 @@ from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches,
 
 ONE = ObjectKey(NAMESPACE, "one")
 OTHER_ADDRESS = {"a": {"addresses": ["192.0.2.9"]}}
-IN_OLD_ZONE = {"zoneRef": {"namespace": NAMESPACE, "name": "zz-old"}}
+IN_OLD_ZONE = {"zoneRef": {"namespace": NAMESPACE, "name": "zz-old"}, "name": "app.example"}
 CNAME = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
 PROGRAMMED = status("Programmed", "True", "Programmed")
 EXPENSIVE_RECORDS = {"records": [{"type": "HIP", "rdata": ["2 00 AA== " + ". " * 650_000]}]}
@@ -60,7 +62,7 @@ def reason(plan: HostnamePlan) -> EndpointReason | None:
 def report(caches: Caches, plan: HostnamePlan) -> dict[str, Any]:
     inputs = caches.inputs()
     assert inputs.endpoint is not None
-    return build_status(inputs.endpoint, inputs, {HOSTNAME: plan}, "2020-01-01T00:00:00Z").dump()
+    return build_status(inputs.endpoint, inputs, {HOSTNAME: [plan]}, "2020-01-01T00:00:00Z").dump()
 
 
 @pytest.mark.parametrize("label", [MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL, OWNER_NAME_LABEL])
@@ -109,9 +111,9 @@ def test_alternate_name_is_used_only_while_a_type_change_is_reverted(caches: Cac
 def test_previous_zone_is_maintained_only_while_it_and_the_record_set_are_live(
     caches: Caches, zone: dict[str, Any], record_set: dict[str, Any], expected: int
 ) -> None:
-    caches.zone("zz-old", **zone)
+    caches.zone("zz-old", spec={"domainName": "test"}, **zone)
     caches.record_set(spec=IN_OLD_ZONE, **record_set)
-    assert len(previous_zones(caches.plan(), caches.inputs())) == expected
+    assert len(previous_zones(HOSTNAME, caches.inputs())) == expected
 
 
 @pytest.mark.parametrize(
@@ -130,13 +132,13 @@ def test_orphans_exclude_desired_and_terminating_record_sets(caches: Caches) -> 
     caches.record_set("desired")
     caches.record_set("orphan", {"name": "removed"})
     caches.record_set("terminating", {"name": "removed-earlier"}, **DELETING)
-    assert [each.meta.name for each in find_orphans(caches.inputs(), {HOSTNAME: caches.plan()})] == ["orphan"]
+    assert [each.meta.name for each in find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})] == ["orphan"]
 
 
 def test_record_set_in_a_terminating_zone_is_deleted_although_the_hostname_is_unresolved(caches: Caches) -> None:
     caches.zone(**DELETING)
     caches.record_set()
-    assert len(list(find_orphans(caches.inputs(), {HOSTNAME: caches.plan()}))) == 1
+    assert len(list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]}))) == 1
 
 
 @pytest.mark.parametrize(("rejection", "deleted"), [(EndpointReason.NOT_ALLOWED_BY_ZONE, False), (None, True)])
@@ -145,7 +147,7 @@ def test_replaced_type_is_deleted_only_if_the_hostname_is_resolved(
 ) -> None:
     caches.record_set("cname", CNAME)
     plan = caches.plan().with_failure(rejection, "") if rejection else caches.plan()
-    assert bool(list(find_orphans(caches.inputs(), {HOSTNAME: plan}))) is deleted
+    assert bool(list(find_orphans(caches.inputs(), {HOSTNAME: [plan]}))) is deleted
 
 
 @pytest.mark.parametrize(
@@ -250,7 +252,7 @@ async def test_cached_conversion_expires(caches: Caches, monkeypatch: pytest.Mon
 
     conversions = EndpointConversionClient(caches.client, lambda: now[0])
     monkeypatch.setattr(conversions, "_post", post)
-    request = build_request(HOSTNAME, caches.inputs())
+    (request,) = build_requests(HOSTNAME, caches.inputs())
     assert isinstance(request, HostnameRequest)
     assert request.input is not None
     for now[0], expected in ((0, 1), (1, 1), (CACHE_TTL_S + 1, 2)):

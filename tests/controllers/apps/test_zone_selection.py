@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.api.zone import Zone, parse_zone
-from controllers.apps.endpoint.inputs import domain_suffixes, select_zone
+from controllers.apps.endpoint.selection import domain_suffixes, usable_zones
 from controllers.apps.source.gateway_plan import Route, RouteAcceptance, evaluate_route, parse_route
 
 LABELS = st.sampled_from(["a", "b", "ab", "test"])
@@ -33,11 +33,11 @@ def zone(domain: str, name: str = "zone", namespace: str = "default", age: int =
 
 
 def chosen(hostname: str, *zones: Zone) -> str | None:
-    found = select_zone(hostname, lambda domain: [each for each in zones if each.spec.domain_name == domain])
-    return found.meta.name if found is not None else None
+    found = usable_zones(hostname, lambda domain: [each for each in zones if each.spec.domain_name == domain])
+    return found[0].meta.name if found else None
 
 
-def test_zone_ties_are_broken_by_age_then_name() -> None:
+def test_zones_of_one_domain_are_ordered_by_age_then_name() -> None:
     assert chosen("a.b.test", zone("b.test", "young", age=1), zone("b.test", "old", age=9)) == "old"
     assert chosen("a.b.test", zone("b.test", "two", "ns-b"), zone("b.test", "one", "ns-b")) == "one"
     assert chosen("a.b.test", zone("b.test", "a", "ns-b"), zone("b.test", "z", "ns-a")) == "z"

@@ -1,0 +1,296 @@
+"""The status of an EndpointRecordSet: where each hostname is published, and why."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+import orjson
+from pydantic import ValidationError
+
+from controllers.api.condition import (
+    MAX_MESSAGE_CHARS,
+    STALLED,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    find_condition,
+    merge_conditions,
+    with_health,
+    without_health,
+)
+from controllers.api.endpoint import (
+    OMITTED_HOSTNAMES_ANNOTATION,
+    RESOLVED,
+    UNKNOWN_REASONS,
+    EndpointReason,
+    EndpointRecordSet,
+    EndpointRecordSetStatus,
+    Fragment,
+    HostnamePlacement,
+    HostnameRecordSet,
+    HostnameStatus,
+    HostnameZone,
+    PlacementReason,
+    TargetType,
+)
+from controllers.api.meta import FullRef
+from controllers.api.record_set import RecordSet
+from controllers.api.zone import Zone
+from controllers.api.zone_sources import PRIVATE_NETWORKS, is_in_networks
+from controllers.apps.endpoint.inputs import (
+    EndpointInputs,
+)
+from controllers.apps.endpoint.plan import (
+    GeneratedRecordSet,
+    HostnamePlan,
+    Plans,
+    plan_without_zone,
+    report_unused_targets,
+)
+from controllers.apps.endpoint.selection import Verdict
+from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
+from kube.text import format_list
+
+RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
+MAX_STATUS_TARGETS: Final = 2000
+"""Fragments repeat the targets for each hostname, so more than this could exceed the object size limit."""
+PUBLIC_PROVIDERS: Final = frozenset({"route53.dns.appthrust.io", "cloudflare.dns.appthrust.io"})
+"""The providers whose zones anyone can query."""
+PRIVATE_ADDRESS_EVENT: Final = "EndpointPrivateAddress"
+MAX_EXPLAINED_PLACEMENTS: Final = 1200
+"""With more hostnames and Zones than this, the messages could exceed the object size limit."""
+_ABSENT: Final = frozenset({PlacementReason.NOT_SELECTED, PlacementReason.ADDRESSES_EXCLUDED})
+
+
+def build_status(
+    endpoint: EndpointRecordSet, inputs: EndpointInputs, all_plans: Plans, now: str
+) -> EndpointRecordSetStatus:
+    """Build the status, with an entry for every hostname, including those that the source skipped."""
+    plans = {hostname: _own_plan(each, inputs) for hostname, each in all_plans.items()}
+    before = {each.hostname: each for each in endpoint.status.hostnames}
+    generation = endpoint.meta.generation
+    found = [
+        _hostname_status(plan, inputs, before.get(plan.hostname), generation, now) for _, plan in sorted(plans.items())
+    ]
+    found += [
+        _skipped_status(each, before.get(each.hostname), generation, now)
+        for each in read_skipped_hostnames(endpoint)
+        if each.hostname not in plans
+    ]
+    conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, generation)], now)
+    return EndpointRecordSetStatus(
+        observed_generation=generation,
+        hostname_count=len(endpoint.spec.hostnames),
+        generated_record_set_count=sum(len(each.record_sets) for each in found),
+        hostnames=tuple(found),
+        conditions=with_health(
+            conditions, generation, endpoint.status.conditions, _unprogrammed(plans, generation, now)
+        ),
+    )
+
+
+def _own_plan(plans: Sequence[HostnamePlan], inputs: EndpointInputs) -> HostnamePlan:
+    """Combine the plans for the Zones that this endpoint's source goes to. The others exist for other endpoints."""
+    hostname = plans[0].hostname
+    own = [report_unused_targets(each, inputs) for each in plans if not _is_absent(hostname, each.zone, inputs)]
+    if not own:
+        return plan_without_zone(hostname, inputs)
+    failed = next((each for each in own if not each.resolved), None)
+    failure = failed.failure if failed is not None else None
+    if failed is not None and failed.zone is not None and failure is not None and len(own) > 1:
+        failure = replace(failure, message=f"Zone {failed.zone.key}: {failure.message}")
+    desired = tuple(record_set for each in own for record_set in each.desired)
+    return replace(own[0], desired=desired, failure=failure)
+
+
+def _is_absent(hostname: str, zone: Zone | None, inputs: EndpointInputs) -> bool:
+    """Return whether a Zone has decided against this endpoint's hostname."""
+    return zone is not None and inputs.placement(hostname, zone).verdicts[inputs.key].reason in _ABSENT
+
+
+def _placement_statuses(hostname: str, inputs: EndpointInputs) -> tuple[HostnamePlacement, ...] | None:
+    placements = inputs.placements(hostname)
+    assert inputs.endpoint is not None, "only an existing endpoint has a status"
+    explains = len(inputs.endpoint.spec.hostnames) * len(placements) <= MAX_EXPLAINED_PLACEMENTS
+    found = []
+    for placement in placements:
+        zone, verdict = placement.zone, placement.verdicts[inputs.key]
+        found.append(
+            HostnamePlacement(
+                ref=FullRef(namespace=zone.meta.namespace, name=zone.meta.name),
+                reason=verdict.reason,
+                message=verdict.message if explains else "",
+                warning=_warn_of_private_addresses(zone, verdict) if explains else None,
+            )
+        )
+    has_choice = len(placements) > 1 or any(each.zone.spec.sources is not None for each in placements)
+    is_notable = any(each.warning or each.reason is not PlacementReason.DEFAULT for each in found)
+    return tuple(found) if has_choice or is_notable else None
+
+
+def _warn_of_private_addresses(zone: Zone, verdict: Verdict) -> str | None:
+    if zone.spec.provider.name not in PUBLIC_PROVIDERS:
+        return None
+    addresses = [each.value for each in verdict.targets if each.type is TargetType.IP_ADDRESS]
+    private = [each for each in addresses if is_in_networks(each, PRIVATE_NETWORKS)]
+    if not private:
+        return None
+    return (
+        f"The public Zone {zone.key} gets the private address {format_list(private, 1)}. "
+        "To prevent that, set spec.sources.excludeNetworks to [private] in the Zone."
+    )
+
+
+def find_warnings(status: EndpointRecordSetStatus) -> Iterator[tuple[str, str]]:
+    """Yield the reason and message of each problem with the choice of Zones, for Events on the source."""
+    for entry in status.hostnames:
+        resolved = find_condition(entry.conditions, RESOLVED)
+        if resolved is not None and resolved.reason in (EndpointReason.AMBIGUOUS_ZONE, EndpointReason.NOT_SELECTED):
+            yield f"Endpoint{resolved.reason}", f"{entry.hostname}: {resolved.message}"
+        for placement in entry.placements or ():
+            if placement.warning:
+                yield PRIVATE_ADDRESS_EVENT, f"{entry.hostname}: {placement.warning}"
+
+
+def _unprogrammed(plans: Mapping[str, HostnamePlan], generation: int, now: str) -> Iterator[Condition]:
+    """Yield a condition for each desired RecordSet that is not Programmed yet."""
+    for each in (each for _, plan in sorted(plans.items()) for each in plan.desired if not each.programmed):
+        existing = each.existing
+        stalled = None
+        if existing is not None and each.up_to_date and existing.status.observed_generation == existing.meta.generation:
+            stalled = find_condition(existing.status.conditions, STALLED)
+        yield Condition(
+            type=ConditionType.PROGRAMMED,
+            status=ConditionStatus.FALSE,
+            observed_generation=generation,
+            last_transition_time=now,
+            reason=stalled.reason if stalled else Reason.PROVIDER_CHANGE_PENDING,
+            message=f"RecordSet {each.key}: {stalled.message}"[:MAX_MESSAGE_CHARS]
+            if stalled
+            else "Waiting for the RecordSets to be Programmed.",
+        )
+
+
+def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
+    """Parse the annotation that lists skipped hostnames, ignoring duplicate and malformed entries.
+
+    The annotation is untrusted: anyone who can write the EndpointRecordSet can set it.
+    """
+    try:
+        listed = orjson.loads(endpoint.meta.annotations.get(OMITTED_HOSTNAMES_ANNOTATION) or "[]")
+    except orjson.JSONDecodeError:
+        return []
+    found: dict[str, SkippedHostname] = {}
+    for each in listed if isinstance(listed, list) else ():
+        skipped = _parse_skipped(each)
+        if skipped is not None:
+            found.setdefault(skipped.hostname, skipped)
+    return list(found.values())[:MAX_SKIPPED_HOSTNAMES]
+
+
+def _parse_skipped(item: object) -> SkippedHostname | None:
+    try:
+        return SkippedHostname.model_validate(item)
+    except ValidationError:
+        return None
+
+
+def _hostname_status(
+    plan: HostnamePlan, inputs: EndpointInputs, before: HostnameStatus | None, generation: int, now: str
+) -> HostnameStatus:
+    generated = _record_set_statuses(plan, inputs)
+    reason, message = EndpointReason.RESOLVED, ""
+    if plan.previous and plan.zone is not None:
+        message = f"The hostname is moving to Zone {plan.zone.key}. Its old RecordSets are kept until the new ones are Programmed."
+    if plan.failure is not None:
+        reason = plan.failure.reason
+        message = (
+            f"{plan.failure.message} {RECORDS_RETAINED_MESSAGE}"
+            if generated and reason is not EndpointReason.TARGET_CONFLICT
+            else plan.failure.message
+        )
+    placements = _placement_statuses(plan.hostname, inputs)
+    warning = next((each.warning for each in placements or () if each.warning), None)
+    if warning and not message:
+        message = f"Warning: {warning}"
+    condition = _resolved_condition(reason, message, generation)
+    return HostnameStatus(
+        hostname=plan.hostname,
+        zone=_zone_status(plan.zone) if plan.zone is not None else None,
+        placements=placements,
+        record_sets=tuple(generated),
+        conditions=merge_conditions(before.conditions if before is not None else (), [condition], now),
+    )
+
+
+def _record_set_statuses(plan: HostnamePlan, inputs: EndpointInputs) -> list[HostnameRecordSet]:
+    generated = inputs.record_sets_for(plan.hostname)
+    own = (each for each in generated if not _is_absent(plan.hostname, inputs.zone_for(each), inputs))
+    owned = sorted(own, key=lambda each: each.spec.type)
+    listed = (*plan.desired, *plan.previous) if plan.desired and plan.resolved else owned
+    return [_record_set_status(each, inputs) for each in listed]
+
+
+def _record_set_status(record_set: GeneratedRecordSet | RecordSet, inputs: EndpointInputs) -> HostnameRecordSet:
+    existing, endpoint = inputs.context.record_sets.get(record_set.key), inputs.endpoint
+    body = record_set.spec.a or record_set.spec.aaaa
+    targets = len(body.addresses) if body else 1
+    fits = endpoint is not None and len(endpoint.spec.hostnames) * targets <= MAX_STATUS_TARGETS
+    fragment = None
+    with suppress(ValidationError):  # A retained RecordSet may have been stored without admission.
+        fragment = Fragment.model_validate(record_set.spec.dump()) if fits else None
+    return HostnameRecordSet(
+        ref=FullRef(namespace=record_set.key.namespace, name=record_set.key.name),
+        name=record_set.spec.name,
+        type=record_set.spec.type,
+        generation=existing.meta.generation if existing else None,
+        observed_generation=existing.status.observed_generation if existing else None,
+        fragment=fragment,
+        conditions=without_health(existing.status.conditions) if existing else (),
+    )
+
+
+def _zone_status(zone: Zone) -> HostnameZone:
+    return HostnameZone(
+        ref=FullRef(namespace=zone.meta.namespace, name=zone.meta.name),
+        domain_name=zone.spec.domain_name,
+        provider=zone.spec.provider,
+    )
+
+
+def _skipped_status(
+    skipped: SkippedHostname, before: HostnameStatus | None, generation: int, now: str
+) -> HostnameStatus:
+    condition = _resolved_condition(skipped.reason, skipped.message, generation)
+    current = before.conditions if before is not None else ()
+    return HostnameStatus(hostname=skipped.hostname, conditions=merge_conditions(current, [condition], now))
+
+
+def _summary_condition(plans: Mapping[str, HostnamePlan], generation: int) -> Condition:
+    """Build the top-level Resolved condition, using the failures' reason if they all share one."""
+    failed = [(hostname, plan.failure) for hostname, plan in sorted(plans.items()) if plan.failure is not None]
+    if not failed:
+        return _resolved_condition(EndpointReason.RESOLVED, "", generation)
+    reasons = {failure.reason for _, failure in failed}
+    reason = reasons.pop() if len(reasons) == 1 else EndpointReason.HOSTNAMES_NOT_RESOLVED
+    hostname, first = failed[0]
+    count = f"{len(failed)} of {len(plans)} hostnames are not resolved; " if len(plans) > 1 else ""
+    return _resolved_condition(reason, f"{count}{hostname}: {first.message}", generation)
+
+
+def _resolved_condition(reason: EndpointReason, message: str, generation: int) -> Condition:
+    if reason is EndpointReason.RESOLVED:
+        status = ConditionStatus.TRUE
+    else:
+        status = ConditionStatus.UNKNOWN if reason in UNKNOWN_REASONS else ConditionStatus.FALSE
+    return Condition(
+        type=RESOLVED,
+        status=status,
+        observed_generation=generation,
+        reason=reason,
+        message=message[:MAX_MESSAGE_CHARS],
+    )

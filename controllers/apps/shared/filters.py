@@ -1,0 +1,59 @@
+"""The manager's settings that make the sources ignore some objects or hostnames in every Zone."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from controllers.api.meta import LabelSelector, SelectorOperator, SelectorRequirement, selector_matches
+
+_KEY: Final = r"(?P<key>[A-Za-z0-9][-A-Za-z0-9_./]*)"
+_TERMS: Final = (
+    (re.compile(rf"{_KEY}\s+in\s*\((?P<values>[^()]*)\)"), SelectorOperator.IN),
+    (re.compile(rf"{_KEY}\s+notin\s*\((?P<values>[^()]*)\)"), SelectorOperator.NOT_IN),
+    (re.compile(rf"{_KEY}\s*==?\s*(?P<values>[^=!()\s]*)"), SelectorOperator.IN),
+    (re.compile(rf"{_KEY}\s*!=\s*(?P<values>[^=!()\s]*)"), SelectorOperator.NOT_IN),
+    (re.compile(rf"!\s*{_KEY}"), SelectorOperator.DOES_NOT_EXIST),
+    (re.compile(_KEY), SelectorOperator.EXISTS),
+)
+_COMMA_BETWEEN_TERMS: Final = re.compile(r",(?![^(]*\))")
+
+
+@dataclass(frozen=True, slots=True)
+class SourceFilter:
+    """Selectors that a Service, Ingress, route or DNSEndpoint must match. None matches every object."""
+
+    labels: LabelSelector | None = None
+    annotations: LabelSelector | None = None
+    ignore_ingress_tls: bool = False
+
+    def ignores(self, obj: Mapping[str, Any]) -> bool:
+        """Return whether an object is filtered out. This takes the manifest, because caches drop most annotations."""
+        metadata = obj.get("metadata") or {}
+        selectors = {"labels": self.labels, "annotations": self.annotations}
+        return any(
+            selector is not None and not selector_matches(selector, metadata.get(name) or {})
+            for name, selector in selectors.items()
+        )
+
+
+NO_FILTER: Final = SourceFilter()
+
+
+def parse_selector(text: str) -> LabelSelector | None:
+    """Parse a selector in the syntax of `kubectl --selector`. Return None if it is empty. Raises ValueError."""
+    if not text.strip():
+        return None
+    terms = _COMMA_BETWEEN_TERMS.split(text)
+    return LabelSelector(match_labels={}, match_expressions=tuple(_parse_term(each.strip()) for each in terms))
+
+
+def _parse_term(term: str) -> SelectorRequirement:
+    for pattern, operator in _TERMS:
+        if found := pattern.fullmatch(term):
+            listed = found.groupdict().get("values")
+            values = () if listed is None else tuple(each.strip() for each in listed.split(","))
+            return SelectorRequirement(key=found["key"], operator=operator, values=values)
+    raise ValueError(f"{term!r} must be written like key=value, key!=value, key in (a,b), key notin (a,b), key or !key")

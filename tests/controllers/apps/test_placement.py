@@ -1,0 +1,363 @@
+"""Tests for the choice of Zones and targets when a domain has a public and an internal Zone."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controllers.api.endpoint import MANAGED_BY_LABEL, EndpointOptions, EndpointReason, Origin, merge_options
+from controllers.api.zone_sources import SourceKind, ZoneSources
+from controllers.apps.endpoint.plan import (
+    HostnameRequest,
+    build_requests,
+    find_orphans,
+    plan_hostname,
+    removed_hostnames,
+    without_removed,
+)
+from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
+from controllers.apps.endpoint.status import build_status, find_warnings
+from controllers.apps.shared.filters import SourceFilter, parse_selector
+from controllers.apps.source.gateway_plan import find_unsupported_parents, limit_origins, parse_route
+from controllers.apps.source.ingress import SOLVER_LABEL, parse_ingress, plan_ingress
+from controllers.core.webhook.claims import require_selector
+from controllers.core.webhook.zone_sources import validate_sources
+from controllers.providers.hosted.contract import ENDPOINT as HOSTED
+from controllers.providers.route53.contract import ENDPOINT as ROUTE53
+from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
+from zonemodel.field import Field
+
+PUBLIC, PRIVATE = "203.0.113.7", "10.0.0.7"
+BY_PUBLIC, BY_INTERNAL = [{"ingressClasses": ["public"]}], [{"ingressClasses": ["internal"]}]
+REJECTED = status("Accepted", "False", "ZoneConflict")
+
+
+class Views(Caches):
+    def view(self, name: str, zone_status: object = None, **sources: Any) -> None:
+        self.zone(name, zone_status, {"sources": sources or None})
+
+    def ingress(self, name: str, target: str, override: dict[str, Any] | None = None, **origin: Any) -> None:
+        origins = [{"kind": "Ingress", "ingressClass": name, "inferred": True, **origin}]
+        self.endpoint(name, target, {"origins": origins, **(override or {})})
+
+    def published_in(self, zone: str) -> None:
+        self.record_set(f"in-{zone}", {"zoneRef": {"name": zone}})
+
+    def targets(self, endpoint: str) -> dict[str, list[str] | str]:
+        """Return what each Zone gets, or why it keeps what it has."""
+        found: dict[str, list[str] | str] = {}
+        for each in self.inputs(endpoint).placements(HOSTNAME):
+            values = [target.value for target in each.spec.targets or ()] if each.spec else []
+            found[each.zone.meta.name] = each.hold.reason if each.hold else values
+        return found
+
+    def plans(self, endpoint: str) -> Any:
+        inputs, plans = self.inputs(endpoint), []
+        for each in build_requests(HOSTNAME, inputs):
+            if isinstance(each, HostnameRequest):
+                fragments: Any = HOSTED.convert(each.input) if each.input else ()
+                plans.append(plan_hostname(each, fragments, inputs))
+            else:
+                plans.append(each)
+        return {HOSTNAME: plans}
+
+    def report(self, endpoint: str) -> Any:
+        inputs = self.inputs(endpoint)
+        assert inputs.endpoint is not None
+        return build_status(inputs.endpoint, inputs, self.plans(endpoint), "2020-01-01T00:00:00Z")
+
+    def reason(self, endpoint: str) -> str:
+        return str(self.report(endpoint).hostnames[0].conditions[0].reason)
+
+    def orphans(self, endpoint: str) -> list[str]:
+        return [each.meta.name for each in find_orphans(self.inputs(endpoint), self.plans(endpoint))]
+
+
+@pytest.fixture
+def views() -> Views:
+    found = Views()
+    found.ingress("public", PUBLIC)
+    found.ingress("internal", PRIVATE)
+    return found
+
+
+@pytest.mark.parametrize(
+    ("outside", "inside", "expected"),
+    [
+        ({"select": BY_PUBLIC}, {"select": BY_INTERNAL}, ([PUBLIC], [PRIVATE])),
+        ({}, {"select": BY_INTERNAL}, ([PUBLIC], [PRIVATE])),
+        ({}, {"select": BY_INTERNAL, "fallback": [{}]}, ([PUBLIC], [PRIVATE])),
+        ({}, {"fallback": BY_PUBLIC}, ([PRIVATE, PUBLIC], [PUBLIC])),
+        ({"select": BY_PUBLIC}, {"select": BY_INTERNAL + BY_PUBLIC}, ([PUBLIC], [PRIVATE, PUBLIC])),
+        ({"excludeNetworks": ["private"]}, {"select": [{}]}, ([PUBLIC], [PRIVATE, PUBLIC])),
+        (
+            {"select": BY_PUBLIC},
+            {"select": BY_INTERNAL, "fallback": BY_PUBLIC, "excludeNetworks": [PRIVATE]},
+            ([PUBLIC], [PUBLIC]),
+        ),
+        ({"select": [{"kinds": ["Service"]}]}, {}, ([], [PRIVATE, PUBLIC])),
+        ({}, {}, ("Ambiguous", "Ambiguous")),
+        ({"excludeNetworks": ["private"]}, {}, ("Ambiguous", "Ambiguous")),
+    ],
+)
+def test_each_zone_merges_the_sources_that_it_selects(views: Views, outside: Any, inside: Any, expected: Any) -> None:
+    views.view("outside", **outside)
+    views.view("inside", **inside)
+    assert (
+        views.targets("public") == views.targets("internal") == dict(zip(("outside", "inside"), expected, strict=True))
+    )
+
+
+@pytest.mark.parametrize(
+    ("selector", "expected"),
+    [
+        ({"gateways": [{"name": "edge"}]}, [PUBLIC]),
+        ({"gateways": [{"name": "other"}]}, []),
+        ({"gateways": [{"name": "edge", "namespace": "other"}]}, []),
+        ({"kinds": ["HTTPRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, [PUBLIC]),
+        ({"kinds": ["GRPCRoute"], "labels": {"matchLabels": {"dns": "yes"}}}, []),
+        ({"labels": {"matchLabels": {"dns": "no"}}}, "SourceUnknown"),
+        ({"kinds": ["TLSRoute"]}, [PUBLIC]),
+        ({"ingressClasses": ["edge"]}, []),
+    ],
+)
+def test_one_route_must_match_all_fields_of_a_selector(selector: Any, expected: Any) -> None:
+    views = Views()
+    origins = [
+        {"kind": "HTTPRoute", "gateway": "edge", "labels": {"dns": "yes"}},
+        {"kind": "TLSRoute", "gateway": "edge", "labelsOmitted": True},
+    ]
+    views.endpoint("edge", PUBLIC, {"origins": origins})
+    views.view("zone", select=[selector])
+    assert views.targets("edge") == {"zone": expected}
+
+
+def test_handwritten_endpoint_is_selected_by_its_own_labels() -> None:
+    views = Views()
+    views.view("zone", select=[{"kinds": ["EndpointRecordSet"], "labels": {"matchLabels": {"dns": "yes"}}}])
+    views.endpoint("one", PUBLIC, labels={"dns": "yes"})
+    views.endpoint("two", PRIVATE)
+    assert views.targets("one") == {"zone": [PUBLIC]}
+
+
+def test_endpoint_of_an_earlier_release_changes_only_zones_that_need_no_selection() -> None:
+    views = Views()
+    views.endpoint("one", PRIVATE, labels={MANAGED_BY_LABEL: "dns-api-ingress"})
+    views.ingress("other", PUBLIC)
+    views.view("outside")
+    assert views.targets("one") == {"outside": [PRIVATE, PUBLIC]}
+    views.view("inside", select=BY_INTERNAL)
+    views.view("all", select=[{}])
+    assert views.targets("one") == {"outside": "SourceUnknown", "inside": "SourceUnknown", "all": [PRIVATE, PUBLIC]}
+    assert views.reason("one") == EndpointReason.SOURCE_UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("zone_status", "metadata", "reason"), [(REJECTED, {}, "ZoneNotAccepted"), (None, DELETING, "ZoneDeleting")]
+)
+def test_sources_of_an_unusable_zone_do_not_become_public(
+    views: Views, zone_status: Any, metadata: Any, reason: str
+) -> None:
+    views.view("outside")
+    views.zone("inside", zone_status, {"sources": {"select": BY_INTERNAL}}, **metadata)
+    assert views.targets("internal") == {"outside": [PUBLIC]}
+    assert views.reason("internal") == reason
+
+
+def test_ambiguity_keeps_records_and_is_reported(views: Views) -> None:
+    views.endpoint("one")
+    views.view("outside")
+    views.view("inside")
+    views.published_in("outside")
+    assert not any(each.desired for each in views.plans("one")[HOSTNAME])
+    assert views.orphans("one") == []
+    assert [reason for reason, _ in find_warnings(views.report("one"))] == ["EndpointAmbiguousZone"]
+    views.view("inside", REJECTED)
+    assert views.reason("one") == EndpointReason.RESOLVED
+
+
+def test_number_of_zones_for_a_domain_is_bounded(views: Views) -> None:
+    for number in range(MAX_ZONES_PER_DOMAIN):
+        views.view(f"zone-{number}", select=BY_PUBLIC)
+    assert views.reason("public") == EndpointReason.RESOLVED
+    views.view("zone-extra", select=BY_PUBLIC)
+    assert list(views.targets("public").values()) == ["Ambiguous"] * MAX_ZONES_PER_DOMAIN
+
+
+@pytest.mark.parametrize(
+    ("sources", "reason"),
+    [({"select": BY_PUBLIC}, "NotSelected"), ({"excludeNetworks": ["private"]}, "AddressesExcluded")],
+)
+def test_records_leave_a_zone_that_no_longer_takes_them_after_the_delay(sources: Any, reason: str) -> None:
+    views = Views()
+    views.ingress("one", PRIVATE)
+    views.view("outside", **sources)
+    views.published_in("outside")
+    assert views.reason("one") == reason
+    assert views.orphans("one") == ["in-outside"]
+    assert list(removed_hostnames(views.inputs())) == [HOSTNAME]
+    assert not list(find_orphans(without_removed(views.inputs(), [HOSTNAME]), views.plans("one")))
+    views.view("outside", REJECTED, **sources)
+    assert views.orphans("one") == []
+
+
+def test_status_lists_only_the_zones_of_its_own_source(views: Views) -> None:
+    views.view("outside", select=BY_PUBLIC)
+    views.view("inside", select=BY_INTERNAL, fallback=BY_PUBLIC)
+    (internal,), (public,) = views.report("internal").hostnames, views.report("public").hostnames
+    assert {each.ref.name: each.reason for each in internal.placements} == {
+        "inside": "Selected",
+        "outside": "NotSelected",
+    }
+    assert {each.ref.name: each.reason for each in public.placements} == {"inside": "Overridden", "outside": "Selected"}
+    assert [each.fragment.a.addresses for each in internal.record_sets] == [(PRIVATE,)]
+    assert views.reason("public") == views.reason("internal") == EndpointReason.RESOLVED
+
+
+@pytest.mark.parametrize(
+    ("provider", "endpoint", "warns"),
+    [(ROUTE53, "internal", True), (ROUTE53, "public", False), (HOSTED, "internal", False)],
+)
+def test_private_address_in_a_public_zone_gets_a_warning(
+    views: Views, provider: Any, endpoint: str, warns: bool
+) -> None:
+    store(views.informers.capabilities, "route53", ROUTE53.capability(), namespace="")
+    views.zone(spec={"provider": provider.provider.dump()})
+    report = views.report(endpoint)
+    assert [PRIVATE in message for _, message in find_warnings(report)] == [True] * warns
+    assert (report.hostnames[0].placements is not None) is warns
+    assert ("Warning" in report.hostnames[0].conditions[0].message) is warns
+
+
+@pytest.mark.parametrize(
+    ("address", "excluded"),
+    [
+        *(
+            (each, True)
+            for each in ("172.31.0.1", "100.64.0.1", "fd00::1", "fe80::1", "::1", "::ffff:10.0.0.1", "2001:db8::1")
+        ),
+        *((each, False) for each in ("172.32.0.1", "192.0.2.1", "2001:db9::1")),
+    ],
+)
+def test_excluded_networks(address: str, excluded: bool) -> None:
+    assert ZoneSources(exclude_networks=("private", "2001:db8::/32")).excludes(address) is excluded
+
+
+def test_fallback_gives_up_its_other_records_but_an_inferred_source_does_not() -> None:
+    views = Views()
+    views.ingress("public", PUBLIC, {"records": [{"type": "TXT", "rdata": ['"a"']}]})
+    views.ingress("internal", PRIVATE, inferred=None)
+    views.view("fallback", select=BY_INTERNAL, fallback=BY_PUBLIC)
+    views.view("merged", select=[{}])
+    assert [bool(each.spec and each.spec.records) for each in views.inputs("public").placements(HOSTNAME)] == [
+        False,
+        True,
+    ]
+
+
+def test_declared_target_beats_an_inferred_address() -> None:
+    views = Views()
+    views.view("zone")
+    views.ingress("solver", "10.0.0.5")
+    views.ingress("app", "home.example.net", inferred=None)
+    assert views.targets("app") == {"zone": ["home.example.net"]}
+    assert views.reason("app") == views.reason("solver") == EndpointReason.RESOLVED
+
+
+def test_declared_ttl_beats_the_default() -> None:
+    assert merge_options([EndpointOptions(ttl=3600), EndpointOptions()]).ttl == 3600
+
+
+def ingress(**metadata: Any) -> dict[str, Any]:
+    spec = {"ingressClassName": "public", "rules": [{"host": HOSTNAME}], "tls": [{"hosts": ["*.w.example.test"]}]}
+    return {"metadata": {"name": "app", **metadata}, "spec": spec}
+
+
+@pytest.mark.parametrize(
+    ("metadata", "inferred", "standby"),
+    [
+        ({}, True, False),
+        ({"annotations": {"external-dns.alpha.kubernetes.io/target": "home.example.net"}}, None, False),
+        ({"labels": {SOLVER_LABEL: "true"}}, True, True),
+    ],
+)
+def test_ingress_describes_itself(metadata: Any, inferred: bool | None, standby: bool) -> None:
+    desired = plan_ingress((), parse_ingress(ingress(**metadata)), {}).hostnames[HOSTNAME]
+    origin = Origin(kind=SourceKind.INGRESS, ingress_class="public", labels=metadata.get("labels"), inferred=inferred)
+    assert (desired.origins, desired.standby) == ((origin,), standby)
+
+
+def test_hosts_in_the_tls_spec_can_be_ignored() -> None:
+    assert parse_ingress(ingress()).hostnames == (HOSTNAME, "*.w.example.test")
+    assert parse_ingress(ingress(), SourceFilter(ignore_ingress_tls=True)).hostnames == (HOSTNAME,)
+
+
+@pytest.mark.parametrize("field", ["labels", "annotations"])
+@pytest.mark.parametrize(
+    ("selector", "matches"),
+    [
+        *(
+            (each, True)
+            for each in ("", "a.io/k=v", "a.io/k == v, !x", "a.io/k in (u, v),x!=y", "x notin (y)", "a.io/k")
+        ),
+        *((each, False) for each in ("a.io/k!=v", "x", "!a.io/k", "a.io/k notin (u,v)", "a.io/k=v,x=y", "a.io/k=")),
+    ],
+)
+def test_filters_use_the_syntax_of_kubectl(field: str, selector: str, matches: bool) -> None:
+    source_filter: Any = {field: parse_selector(selector)}
+    obj = ingress(**{field: {"a.io/k": "v"}})
+    assert parse_ingress(obj, SourceFilter(**source_filter)).ignored is not matches
+    assert parse_route(obj, source_filter=SourceFilter(**source_filter)).active is matches
+
+
+@pytest.mark.parametrize("text", ["a=b=c", "a in b", "a,", "=b", "a > 1"])
+def test_invalid_filter_is_rejected(text: str) -> None:
+    with pytest.raises(ValueError, match="must be written like"):
+        parse_selector(text)
+
+
+@pytest.mark.parametrize(
+    ("kind", "hostnames", "warns"),
+    [("Gateway", [HOSTNAME], False), ("ListenerSet", [], True), ("Service", [], False), ("Service", [HOSTNAME], True)],
+)
+def test_unsupported_parent_gets_a_warning(kind: str, hostnames: list[str], warns: bool) -> None:
+    spec = {"hostnames": hostnames, "parentRefs": [{"kind": kind, "name": "parent"}]}
+    route = parse_route({"metadata": {"namespace": NAMESPACE, "name": "route"}, "spec": spec})
+    assert len(list(find_unsupported_parents(route))) == warns
+
+
+def test_large_labels_of_one_route_do_not_displace_those_of_others() -> None:
+    small, large = (Origin(kind=SourceKind.HTTP_ROUTE, labels={"a": "b" * size}) for size in (1, 1000))
+    omitted = Origin(kind=SourceKind.HTTP_ROUTE, labels_omitted=True)
+    assert limit_origins([large, small, small], 600) == (small, omitted)
+    assert limit_origins([omitted], 600) == (omitted,)
+    many = [Origin(kind=SourceKind.HTTP_ROUTE, labels={"a": str(number)}) for number in range(40)]
+    assert limit_origins(many, 10**6)[13:] == (omitted,)
+
+
+@pytest.mark.parametrize(
+    ("sources", "path"),
+    [
+        (
+            {
+                "select": [{}, *BY_PUBLIC],
+                "fallback": [{"kinds": ["TLSRoute"], "gateways": [{"name": "a"}]}],
+                "excludeNetworks": ["private", "::1"],
+            },
+            None,
+        ),
+        ({"select": []}, "select"),
+        ({"select": [{}] * 9}, "select"),
+        ({"select": [{"kinds": ["Pod"]}]}, "select[0].kinds[0]"),
+        ({"select": [{"ingressClasses": []}]}, "select[0].ingressClasses"),
+        ({"fallback": [{"gateways": [{"name": "a", "namespace": "A"}]}]}, "fallback[0].gateways[0].namespace"),
+        ({"select": [{"ingressClasses": ["a"], "gateways": [{"name": "a"}]}]}, "select[0]"),
+        ({"select": [{"ingressClasses": ["a"], "kinds": ["Ingress", "Service"]}]}, "select[0]"),
+        ({"select": [{"labels": {}}]}, "select[0].labels"),
+        ({"excludeNetworks": ["10.0.0.1/8"]}, "excludeNetworks[0]"),
+    ],
+)
+def test_admission_of_sources(sources: Any, path: str | None) -> None:
+    errors = validate_sources(Field("sources", sources), require_selector)
+    assert [each.path for each in errors] == ([f"sources.{path}"] if path else [])
