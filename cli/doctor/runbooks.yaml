@@ -214,6 +214,18 @@ SecretNotFound:
 StillPublished:
   meaning: A name server still returns the address.
   action: Query the server named in the message with `dig @SERVER NAME`. Secondaries can lag by the SOA refresh interval.
+AmbiguousZone:
+  meaning: Several Zones have the hostname's domain, and none of them says which sources it publishes.
+  action: Set spec.sources.select in the Zones, for example with `dns-api zone sources`.
+NotSelected:
+  meaning: No Zone of the hostname's domain selects the source.
+  action: Change the class, Gateway or labels of the source, or spec.sources in a Zone.
+AddressesExcluded:
+  meaning: Every address of the source is in a network that the Zone excludes.
+  action: Give the source a public address or a target annotation, or publish it in an internal Zone.
+SourceUnknown:
+  meaning: A Zone has selectors, but the EndpointRecordSet does not record the class or labels that they need.
+  action: Enable the source that generated it, update the CRDs, or remove labels from its routes.
 TargetConflict:
   meaning: Another source in the namespace publishes the hostname, and their targets cannot be merged.
   action: Give the sources the same target, use at most 100 IP addresses, or remove the hostname from one of them.

@@ -136,6 +136,66 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    origins:
+                      type: array
+                      description: Objects that requested the hostnames. Sources set this field. Without it, Zones select
+                        this object by its own kind and labels.
+                      maxItems: 16
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: The properties by which Zones select the object that requested a hostname.
+                        properties:
+                          kind:
+                            type: string
+                            description: Kind of the object.
+                          ingressClass:
+                            type: string
+                            description: Class of the Ingress.
+                          gateway:
+                            type: string
+                            description: Name of the route's Gateway, which is in this namespace.
+                          labels:
+                            type: object
+                            description: Labels of the object.
+                            additionalProperties:
+                              type: string
+                          labelsOmitted:
+                            type: boolean
+                            description: Whether the labels were too large to record.
+                          inferred:
+                            type: boolean
+                            description: Whether the targets were discovered, so that they give way to declared ones.
+              origins:
+                type: array
+                description: Objects that requested the hostnames. Sources set this field. Without it, Zones select this object
+                  by its own kind and labels.
+                maxItems: 16
+                x-kubernetes-list-type: atomic
+                items:
+                  type: object
+                  description: The properties by which Zones select the object that requested a hostname.
+                  properties:
+                    kind:
+                      type: string
+                      description: Kind of the object.
+                    ingressClass:
+                      type: string
+                      description: Class of the Ingress.
+                    gateway:
+                      type: string
+                      description: Name of the route's Gateway, which is in this namespace.
+                    labels:
+                      type: object
+                      description: Labels of the object.
+                      additionalProperties:
+                        type: string
+                    labelsOmitted:
+                      type: boolean
+                      description: Whether the labels were too large to record.
+                    inferred:
+                      type: boolean
+                      description: Whether the targets were discovered, so that they give way to declared ones.
           status:
             type: object
             description: Observed state of the EndpointRecordSet. Written by controllers.
@@ -167,7 +227,7 @@ spec:
                       description: The hostname.
                     zone:
                       type: object
-                      description: Zone that contains the hostname.
+                      description: Zone that contains the hostname, or the oldest of several.
                       required:
                       - ref
                       - domainName
@@ -202,6 +262,47 @@ spec:
                             version:
                               type: string
                               description: Served version of the Provider, such as v1alpha1.
+                    placements:
+                      type: array
+                      description: Where the hostname is published, and why. Omitted if the only Zone simply publishes it.
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: The decision of one Zone about a hostname.
+                        required:
+                        - ref
+                        - reason
+                        - message
+                        properties:
+                          ref:
+                            type: object
+                            description: Reference to the Zone.
+                            required: *id001
+                            properties:
+                              namespace:
+                                type: string
+                                description: Namespace of the object.
+                              name:
+                                type: string
+                                description: Name of the object.
+                          reason:
+                            type: string
+                            description: The Zone publishes this object's targets if the reason is Selected, Fallback or Default.
+                            enum:
+                            - Selected
+                            - Fallback
+                            - Default
+                            - Overridden
+                            - NotSelected
+                            - AddressesExcluded
+                            - Ambiguous
+                            - SourceUnknown
+                          message:
+                            type: string
+                            description: Explanation of the reason.
+                          warning:
+                            type: string
+                            description: A likely mistake, such as a private address in a public zone.
                     recordSets:
                       type: array
                       description: RecordSets generated for the hostname.

@@ -158,6 +158,148 @@ spec:
                     type:
                       type: string
                       description: Record type. If omitted, all types, and also the name's ACME challenges and service bindings.
+              sources:
+                type: object
+                description: Services, Ingresses and routes whose hostnames the zone publishes.
+                properties:
+                  select:
+                    type: array
+                    description: The Zone publishes the sources that match one of these selectors. Without select and fallback,
+                      it publishes those that no other Zone of its domain selects.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A selector for sources. A source must match every field that is set, so an empty selector
+                        matches all.
+                      properties:
+                        kinds:
+                          type: array
+                          description: Kinds of objects to match.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: The kinds of objects that request hostnames.
+                        ingressClasses:
+                          type: array
+                          description: Matches the Ingresses of these classes.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        gateways:
+                          type: array
+                          description: Matches the routes that are attached to these Gateways.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A reference to an object, with an optional namespace.
+                            properties:
+                              namespace:
+                                type: string
+                                description: Namespace of the referenced object. Defaults to the local namespace.
+                              name:
+                                type: string
+                                description: Name of the referenced object.
+                        labels:
+                          type: object
+                          description: Matches the labels of the Service, Ingress, route or other object.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all match.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement applies to.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                  fallback:
+                    type: array
+                    description: Further sources, which are published only for hostnames that no selected source has.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: object
+                      description: A selector for sources. A source must match every field that is set, so an empty selector
+                        matches all.
+                      properties:
+                        kinds:
+                          type: array
+                          description: Kinds of objects to match.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: The kinds of objects that request hostnames.
+                        ingressClasses:
+                          type: array
+                          description: Matches the Ingresses of these classes.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        gateways:
+                          type: array
+                          description: Matches the routes that are attached to these Gateways.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A reference to an object, with an optional namespace.
+                            properties:
+                              namespace:
+                                type: string
+                                description: Namespace of the referenced object. Defaults to the local namespace.
+                              name:
+                                type: string
+                                description: Name of the referenced object.
+                        labels:
+                          type: object
+                          description: Matches the labels of the Service, Ingress, route or other object.
+                          properties:
+                            matchLabels:
+                              type: object
+                              description: Labels that must be present with these values.
+                              additionalProperties:
+                                type: string
+                            matchExpressions:
+                              type: array
+                              description: Requirements that must all match.
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: A label selector requirement, in the format of `metav1.LabelSelectorRequirement`.
+                                properties:
+                                  key:
+                                    type: string
+                                    description: Label key that the requirement applies to.
+                                  operator:
+                                    type: string
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                  values:
+                                    type: array
+                                    description: Label values for In and NotIn.
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: string
+                  excludeNetworks:
+                    type: array
+                    description: Networks such as 10.0.0.0/8 whose addresses sources cannot publish. The entry `private` stands
+                      for all private, shared, link-local and loopback networks.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: string
             x-kubernetes-validations:
             - rule: has(self.domainName) == has(oldSelf.domainName)
               message: domainName is immutable; to change it, create a new object and delete this one

@@ -360,4 +360,4 @@ def test_large_labels_of_one_route_do_not_displace_those_of_others() -> None:
 )
 def test_admission_of_sources(sources: Any, path: str | None) -> None:
     errors = validate_sources(Field("sources", sources), require_selector)
-    assert [each.path for each in errors] == ([f"sources.{path}"] if path else [])
+    assert [each.field for each in errors] == ([f"sources.{path}"] if path else [])
