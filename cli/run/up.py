@@ -59,7 +59,9 @@ def _section_of(option: str) -> str:
         return _SERVER_SECTIONS["logging"]
     if option.startswith(tuple(f"{each.name}_" for each in REGISTRATIONS)):
         return _PROVIDERS
-    if option.startswith(("endpoint_", "ingress_")) or option.endswith("_source_enabled"):
+    if option.startswith(("endpoint_", "ingress_", "ignore_ingress_")) or option.endswith(
+        ("_source_enabled", "_filter")
+    ):
         return _SOURCES
     groups = get_type_hints(ServerOptions)
     for group, title in _SERVER_SECTIONS.items():

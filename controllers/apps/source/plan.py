@@ -147,7 +147,7 @@ class DesiredEndpoint:
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
         """Return the endpoint with `origin` as the object that requests all its hostnames."""
         hostnames = {
-            name: each if each is KEEP else replace(each, origins=(origin,)) for name, each in self.hostnames.items()
+            name: each if each == KEEP else replace(each, origins=(origin,)) for name, each in self.hostnames.items()
         }
         return replace(self, hostnames=hostnames)
 

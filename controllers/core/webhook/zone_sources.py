@@ -70,7 +70,7 @@ def _validate_network(network: Field) -> Iterator[FieldError]:
 def _validate_can_match(selector: Field) -> Iterator[FieldError]:
     """Reject fields that exclude each other. The author most likely meant them as alternatives."""
     listed = {each.text for each in selector.child("kinds").items()}
-    kinds = listed or set(SourceKind)
+    kinds = set(listed or SourceKind)
     if selector.child("ingressClasses").present:
         kinds &= {SourceKind.INGRESS}
     if selector.child("gateways").present:

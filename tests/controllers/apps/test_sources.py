@@ -179,7 +179,7 @@ def test_route_annotations_cannot_redirect_freeze_or_expose_another_route() -> N
     published = {name: HostnameSpec(hostname=name) for name in ("a.test", "old.test")}
     desired = plan_endpoint(parse_gateway(gateway), map(parse_route, routes), {}, published, utc_now())
     assert targets(desired) == {"a.test": "tunnel.example", "b.test": "tunnel.example", "old.test": ""}
-    assert desired.hostnames["a.test"].options == EndpointOptions(ttl=300, proxied=True)
+    assert desired.hostnames["a.test"].options == EndpointOptions(proxied=True)
     assert desired.hostnames["old.test"] == KEEP
     assert [each.regarding and each.regarding.kind for each in desired.warnings] == ["HTTPRoute"] * 2
 
@@ -230,9 +230,8 @@ async def test_optional_sources_publish_and_merge(tmp_path: Path) -> None:
         ]
         await harness.create(DNS_ENDPOINTS, "x", {"endpoints": entries})
         tls = ("tls", "A", "192.0.2.2")
-        await harness.until_records(
-            tls, ("a", "A", "192.0.2.1,192.0.2.2,192.0.2.3"), ("a", "MX", ""), ("_dmarc", "TXT", "")
-        )
+        # The Ingress's address is inferred, so it gives way to the two declared ones.
+        await harness.until_records(tls, ("a", "A", "192.0.2.2,192.0.2.3"), ("a", "MX", ""), ("_dmarc", "TXT", ""))
         items = (await harness.client.list(RECORD_SETS)).items
         specs = {(each["spec"]["name"], each["spec"]["type"]): each["spec"] for each in items}
         assert specs["a", "A"]["ttl"] == 30
