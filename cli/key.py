@@ -1,45 +1,58 @@
-"""`dns-api key`: manage the TSIG keys for dynamic updates."""
+"""`dns-api key`: manage the keys for dynamic updates."""
 
 from __future__ import annotations
 
-import secrets
-from base64 import b64encode
-from contextlib import suppress
 from enum import StrEnum
-from typing import Annotated, Any
+from typing import Annotated, Final
 
 import typer
-import yaml
 
-from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
+from cli.api.connection import AllNamespacesOption, ConnectionFlags, run_with_client
 from cli.api.installation import find_up_address
 from cli.flags import OutputFormat, OutputFormatOption, parse_address, print_objects, with_option_groups
-from cli.record.store import get_zone
-from cli.record.values import parse_name
+from cli.key_formats import Address, KeyFormat, check_server, format_key
+from cli.output import escape_line
 from cli.table import TableWriter
+from cli.update_keys import (
+    KeyRequest,
+    create_key,
+    delete_key,
+    describe_locked_records,
+    find_server,
+    is_dynamic,
+    list_covered_records,
+    list_reverse_keys,
+    read_credentials,
+    read_key,
+)
 from controllers.api.condition import find_condition
-from controllers.api.group import API_VERSION, SECRETS, SERVICES
-from controllers.api.update_key import UPDATE_KEYS, parse_update_key, tsig_name
+from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
 from kube.client import Client
-from kube.errors import Forbidden, KubeError, NotFound
-from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hostname import CHALLENGE_LABEL
-from zonemodel.name import APEX, validate_host_name
+from kube.objects import ObjectKey
+from zonemodel.name import validate_host_name
 
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the UpdateKey.")]
+ServerOption = Annotated[
+    str | None,
+    typer.Option(
+        metavar="HOST:PORT", help="Server address for --output. Default: `dns-api up` or the gateway's Service."
+    ),
+]
+_DHCP_TYPES: Final = ("A", "AAAA", "DHCID")
 
 
-class KeyFormat(StrEnum):
-    NSUPDATE = "nsupdate"
-    CERTBOT = "certbot"
-    LEGO = "lego"
-    CERT_MANAGER = "cert-manager"
+class RespondWhen(StrEnum):
+    SERVED = "served"
+    STORED = "stored"
 
 
 def register(app: typer.Typer) -> None:
-    commands = typer.Typer(name="key", help="Manage keys for dynamic updates (RFC 2136).", no_args_is_help=True)
+    commands = typer.Typer(
+        name="key", help="Manage keys for dynamic updates (RFC 2136 and dyndns2).", no_args_is_help=True
+    )
     commands.command("create")(with_option_groups(create_command))
     commands.command("list")(with_option_groups(list_command))
+    commands.command("show")(with_option_groups(show_command))
     commands.command("delete")(with_option_groups(delete_command))
     app.add_typer(commands)
 
@@ -57,51 +70,102 @@ def create_command(
         ),
     ] = None,
     types: Annotated[
-        list[str] | None, typer.Option("--type", metavar="TYPE", help="Allowed record type. Repeatable. Default: all.")
-    ] = None,
-    output: Annotated[
-        KeyFormat, typer.Option("--output", "-o", "--format", help="Output format: the client to configure.")
-    ] = KeyFormat.NSUPDATE,
-    server: Annotated[
-        str | None,
+        list[str] | None,
         typer.Option(
-            metavar="HOST:PORT", help="DNS address for --format. Default: `dns-api up` or the gateway's Service."
+            "--type",
+            metavar="TYPE",
+            help="Allowed record type. Repeatable. Default: all, or those that dyndns2 or Kea needs.",
         ),
     ] = None,
+    adopt: Annotated[
+        bool,
+        typer.Option(
+            "--adopt", help="Allow taking over existing records, except those of a source or a GitOps tool."
+        ),
+    ] = False,
+    dyndns: Annotated[
+        bool, typer.Option("--dyndns", help="Also accept dyndns2 updates, and print a password for a router.")
+    ] = False,
+    reverse_zones: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--reverse-zone", metavar="NETWORK|ZONE", help="Also create a key for this zone's PTR records. Repeatable."
+        ),
+    ] = None,
+    respond_when: Annotated[
+        RespondWhen | None,
+        typer.Option(help="Answer an update once it is served, or once it is stored. Default: served; stored for Kea."),
+    ] = None,
+    output: Annotated[
+        KeyFormat | None,
+        typer.Option("--output", "-o", "--format", help="The client to configure. Default: nsupdate, or dyndns."),
+    ] = None,
+    server: ServerOption = None,
     *,
     flags: ConnectionFlags,
 ) -> None:
     """Create an UpdateKey and its Secret, and print the client's configuration."""
-    if acme and types:
-        raise typer.BadParameter("cannot be combined with --acme", param_hint="--type")
-    if server and output is KeyFormat.NSUPDATE:
-        raise typer.BadParameter("requires --format, because a key file has no address", param_hint="--server")
-    address = parse_address(server, "--server") if server else None
+    if acme and (types or dyndns):
+        raise typer.BadParameter("cannot be combined with --acme", param_hint="--type" if types else "--dyndns")
+    if output is KeyFormat.DYNDNS and not dyndns:
+        raise typer.BadParameter("dyndns requires --dyndns", param_hint="--output")
+    chosen = output or (KeyFormat.DYNDNS if dyndns else KeyFormat.NSUPDATE)
+    address = _parse_server(server, chosen)
     connection = flags.connect()
     key = ObjectKey(connection.namespace, name)
     if error := validate_host_name(tsig_name(key)):
         raise typer.BadParameter(f"the key name {tsig_name(key)} {error}", param_hint="NAME")
-    if acme:
-        names, types = [f"{CHALLENGE_LABEL}.{each}".removesuffix(".@") for each in names or (APEX, "*")], ["TXT"]
-    spec: dict[str, Any] = {"names": names or ["*"], "types": [each.upper() for each in types or ("*",)]}
+    # Kea gives up on a response after a fraction of a second, and then skips the PTR record.
+    default_types, default_response = (
+        (_DHCP_TYPES, RespondWhen.STORED) if chosen is KeyFormat.KEA else ((), RespondWhen.SERVED)
+    )
+    request = KeyRequest(
+        key,
+        zone,
+        names=names or (),
+        types=types or default_types,
+        acme=acme,
+        adopt=adopt,
+        dyndns=dyndns,
+        respond_when=(respond_when or default_response).capitalize(),
+        reverse_zones=reverse_zones or (),
+    )
 
     async def create(client: Client) -> int:
-        zone_key, domain = await find_zone(client, zone, key.namespace)
-        if absolute := [each for each in spec["names"] if domain and f".{each}".endswith(f".{domain}")]:
-            raise CommandError(f"--name must be relative to {domain}, with @ for the apex; got {absolute[0]}")
-        host, port = address or (("", 0) if output is KeyFormat.NSUPDATE else await _find_server(client))
-        secret = b64encode(secrets.token_bytes(32)).decode()
-        await _create(client, key, spec | {"zoneRef": zone_key._asdict()}, secret)
-        typer.echo(
-            f"created UpdateKey {key} for names {','.join(spec['names'])} and types {','.join(spec['types'])}", err=True
-        )
-        if not await find_up_address(client):
-            setting = f"updateGateway.namespaces.{key.namespace}"
-            typer.echo(f"note: the chart value {setting} must list {key.name}-tsig; see `dns-api key list`", err=True)
-        typer.echo(_format_key(output, key, secret, host, port))
+        await _create_and_print(client, request, chosen, await _choose_server(client, chosen, address))
         return 0
 
     run_with_client(connection, create)
+
+
+async def _create_and_print(client: Client, request: KeyRequest, output: KeyFormat, server: Address | None) -> None:
+    created = await create_key(client, request)
+    credentials = created.credentials
+    for each in (credentials.main, *credentials.reverse):
+        names, types = ",".join(each.key.spec.names), ",".join(each.key.spec.types)
+        typer.echo(f"created UpdateKey {each.key.key} for names {names} and types {types}", err=True)
+    for warning in created.warnings:
+        typer.echo(f"warning: {warning}", err=True)
+    if not await find_up_address(client):
+        setting, secret = f"updateGateway.namespaces.{request.key.namespace}", credentials.main.key.spec.secret_ref.name
+        typer.echo(f"note: the chart value {setting} must list {secret}; see `dns-api key list`", err=True)
+    if request.dyndns:
+        switches = "`dns-api up --dyndns` or the chart value updateGateway.dyndns.enabled"
+        typer.echo(f"note: dyndns2 is served only with {switches}", err=True)
+    typer.echo(format_key(output, credentials, server))
+
+
+def _parse_server(server: str | None, output: KeyFormat | None) -> Address | None:
+    if server and output in (None, KeyFormat.NSUPDATE):
+        raise typer.BadParameter("requires --format, because a key file has no address", param_hint="--server")
+    return parse_address(server, "--server") if server else None
+
+
+async def _choose_server(client: Client, output: KeyFormat, server: Address | None) -> Address | None:
+    if server is None and output.needs_server:
+        server = await find_server(client)
+    check_server(output, server)
+    return server
 
 
 def list_command(
@@ -120,10 +184,10 @@ def list_command(
             print_objects(listing.items, output)
             return 0
         for key in map(parse_update_key, listing.items):
-            spec, accepted = key.spec, find_condition(key.status.conditions, "Accepted")
+            spec = key.spec
             scope = (str(spec.zone_ref.resolve_key(key.meta.namespace)), ",".join(spec.names), ",".join(spec.types))
             rows.append(
-                (key.meta.name, tsig_name(key.key), *scope, accepted.reason if accepted else "WaitingForGateway")
+                (key.meta.name, tsig_name(key.key), *scope, _status(key))
             )
         typer.echo("\n".join(TableWriter().format_rows(rows)))
         return 0
@@ -131,78 +195,66 @@ def list_command(
     run_with_client(connection, show)
 
 
-def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
-    """Revoke a key, and delete its Secret if `key create` made it. Its records are kept."""
+def _status(key: UpdateKey) -> str:
+    accepted = find_condition(key.status.conditions, "Accepted")
+    return accepted.reason if accepted else "WaitingForGateway"
+
+
+def show_command(
+    name: NameArgument,
+    output: Annotated[
+        KeyFormat | None,
+        typer.Option("--output", "-o", "--format", help="Print this client's configuration, including the secret."),
+    ] = None,
+    server: ServerOption = None,
+    *,
+    flags: ConnectionFlags,
+) -> None:
+    """Show what a key allows and which records it cannot change, or print a client's configuration again."""
+    address = _parse_server(server, output)
     connection = flags.connect()
-    target = connection.namespace
+    key = ObjectKey(connection.namespace, name)
+
+    async def show(client: Client) -> int:
+        if output is None:
+            typer.echo("\n".join(await _describe(client, await read_key(client, key))))
+        else:
+            credentials = await read_credentials(client, key)
+            typer.echo(format_key(output, credentials, await _choose_server(client, output, address)))
+        return 0
+
+    run_with_client(connection, show)
+
+
+async def _describe(client: Client, key: UpdateKey) -> list[str]:
+    spec, accepted = key.spec, find_condition(key.status.conditions, "Accepted")
+    dynamic = [each for each in await list_covered_records(client, key) if is_dynamic(each, key)]
+    values = {
+        "Name": str(key.key),
+        "TSIG name": f"{tsig_name(key.key)} ({spec.algorithm})",
+        "Status": f"{_status(key)}. {accepted.message}" if accepted else _status(key),
+        "Zone": str(spec.zone_ref.resolve_key(key.meta.namespace)),
+        "Names": ", ".join(spec.names),
+        "Types": ", ".join(spec.types),
+        "Adopts": "yes" if spec.adopt else "no",
+        "dyndns2": "yes" if spec.dyndns else "no",
+        "Responds when": spec.respond_when.lower(),
+        "Limits": f"{spec.max_records} records, {spec.requests_per_second} requests per second",
+        "Secret": spec.secret_ref.name,
+        "Reverse keys": ", ".join(each.meta.name for each in await list_reverse_keys(client, key)),
+        "Record sets": f"{len(dynamic)} from dynamic updates",
+    }
+    lines = [f"{label + ':':15}{escape_line(value)}" for label, value in values.items() if value]
+    return lines + [f"warning: {each}" for each in await describe_locked_records(client, key)]
+
+
+def delete_command(name: NameArgument, *, flags: ConnectionFlags) -> None:
+    """Revoke a key, and delete the Secret and reverse keys that `key create` made with it. Its records are kept."""
+    connection = flags.connect()
 
     async def delete(client: Client) -> int:
-        key = parse_update_key(await client.get(UPDATE_KEYS, namespace=target, name=name))
-        await client.delete(UPDATE_KEYS, namespace=target, name=name, uid=key.meta.uid)
-        with suppress(NotFound, Forbidden):  # Garbage collection would be too late for an immediate `key create`.
-            secret = ObjectMeta.parse(await client.get(SECRETS, namespace=target, name=key.spec.secret_ref.name))
-            if key.meta.uid in secret.owner_uids:
-                await client.delete(SECRETS, namespace=target, name=secret.name, uid=secret.uid)
-        typer.echo(f"deleted UpdateKey {key.key}")
+        for key in await delete_key(client, ObjectKey(connection.namespace, name)):
+            typer.echo(f"deleted UpdateKey {key}")
         return 0
 
     run_with_client(connection, delete)
-
-
-async def find_zone(client: Client, text: str, default_namespace: str) -> tuple[ObjectKey, str]:
-    """Return a Zone's key and, if the user can find it out, its domain."""
-    try:
-        zone = await get_zone(client, text, default_namespace, partial=True)
-    except Forbidden:
-        namespace, _, name = parse_name(text).rpartition("/")
-        key = ObjectKey(namespace or default_namespace, name)
-        typer.echo(f"warning: no permission to check that a Zone is named {key}; see `dns-api key list`", err=True)
-        return key, ""
-    key = ObjectKey.parse(zone)
-    if key.namespace not in (default_namespace, text.partition("/")[0]):
-        raise CommandError(f"no Zones match {text} in namespace {default_namespace}; did you mean {key}?")
-    return key, zone["spec"]["domainName"]
-
-
-async def _find_server(client: Client) -> tuple[str, int]:
-    """Return the DNS address of `dns-api up`, or the cluster IP of the chart's gateway."""
-    if address := await find_up_address(client):
-        return address
-    with suppress(Forbidden):
-        for found in (await client.list(SERVICES, label_selector="app.kubernetes.io/component=update-gateway")).items:
-            return found["spec"]["clusterIP"], found["spec"]["ports"][0]["port"]
-    raise CommandError("cannot find the address of a name server or the update gateway; set --server HOST:PORT")
-
-
-async def _create(client: Client, key: ObjectKey, spec: dict[str, Any], secret: str) -> None:
-    name, header = f"{key.name}-tsig", {"apiVersion": API_VERSION, "kind": UPDATE_KEYS.kind}
-    manifest = {**header, "metadata": key._asdict(), "spec": spec | {"secretRef": {"name": name}}}
-    await client.create(UPDATE_KEYS, manifest, dry_run=True)
-    metadata, data = {"namespace": key.namespace, "name": name}, {"secret": b64encode(secret.encode()).decode()}
-    await client.create(SECRETS, {"apiVersion": "v1", "kind": SECRETS.kind, "metadata": metadata, "data": data})
-    try:
-        owner = {**header, "name": key.name, "uid": (await client.create(UPDATE_KEYS, manifest))["metadata"]["uid"]}
-    except KubeError:
-        await client.delete(SECRETS, namespace=key.namespace, name=name)
-        raise
-    await client.patch_merge(SECRETS, {"metadata": {"ownerReferences": [owner]}}, namespace=key.namespace, name=name)
-
-
-def _format_key(output: KeyFormat, key: ObjectKey, secret: str, host: str, port: int) -> str:
-    name, address = tsig_name(key), f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-    match output:
-        case KeyFormat.NSUPDATE:
-            return f'key "{name}" {{\n\talgorithm hmac-sha256;\n\tsecret "{secret}";\n}};'
-        case KeyFormat.CERTBOT:
-            values = {"server": host, "port": port, "name": name, "secret": secret, "algorithm": "HMAC-SHA256"}
-            return "\n".join(
-                f"dns_rfc2136_{field} = {value}" for field, value in (values | {"sign_query": "true"}).items()
-            )
-        case KeyFormat.LEGO:
-            values = {"NAMESERVER": address, "TSIG_KEY": name, "TSIG_SECRET": secret, "TSIG_ALGORITHM": "hmac-sha256."}
-            return "\n".join(f"export RFC2136_{field}={value}" for field, value in values.items())
-        case KeyFormat.CERT_MANAGER:
-            values = {"nameserver": address, "tsigKeyName": name, "tsigAlgorithm": "HMACSHA256"}
-            values["tsigSecretSecretRef"] = {"name": f"{key.name}-tsig", "key": "secret"}
-            solvers = yaml.safe_dump({"solvers": [{"dns01": {"rfc2136": values}}]}, sort_keys=False)
-            return f"# Add to spec.acme of an Issuer in namespace {key.namespace}.\n{solvers.rstrip()}"

@@ -156,7 +156,7 @@ def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
     if record_set.wire and record_set.type in SIGNER_TYPES and not present_body_fields(record_set):
         return RRset(owner, record_set.type.code, record_set.ttl, decode_wire(record_set.type.code, record_set.wire))
     field = body_field(record_set.type, record_set)
-    if (present := present_body_fields(record_set)) != (field,):
+    if (present := present_body_fields(record_set)) not in ((field,), (field, "spelling")):
         found = ", ".join(present) or "none"
         raise ValueError(f"{record_set.name} {record_set.type} must set only the field {field}, got {found}")
     return RRset(owner, record_set.type.code, record_set.ttl, encode_bodies(record_set))

@@ -24,6 +24,7 @@ from controllers.api.endpoint import (
     OWNER_NAMESPACE_LABEL,
 )
 from controllers.api.group import CONFIRM_CHANGE, DNSSEC_LABEL, ZONES
+from controllers.api.managed_by import find_tool
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
@@ -33,17 +34,6 @@ from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.rdata import format_rdata
 
 NEEDS_CONFIRMATION: Final = "NeedsConfirmation"
-_TOOLS: Final = {
-    "argocd.argoproj.io/tracking-id": "Argo CD",
-    "argocd.argoproj.io/instance": "Argo CD",
-    "argocd-controller": "Argo CD",
-    "kustomize.toolkit.fluxcd.io/name": "Flux",
-    "helm.toolkit.fluxcd.io/name": "Flux",
-    "kustomize-controller": "Flux",
-    "meta.helm.sh/release-name": "Helm",
-    "dns-api-up": "dns-api up -f",
-}
-"""The labels, annotations and field managers of tools that reapply their manifests."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,19 +67,10 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
     if DYNAMIC_LABEL in labels:
         name = escape_line(annotations.get(KEY_ANNOTATION, ""))
         return Owner(f"UpdateKey {name}".strip(), "send a dynamic update instead")
-    tool = _find_tool(metadata)
+    tool = find_tool(metadata)
     return Owner(tool, "change its manifest instead") if tool else None
 
 
-def _find_tool(metadata: Mapping[str, Any]) -> str | None:
-    """Return the name of a tool that reapplies the object's manifest."""
-    labels = metadata.get("labels") or {}
-    managers = [each.get("manager") for each in metadata.get("managedFields") or ()]
-    marks = {*labels, *(metadata.get("annotations") or {}), *managers}
-    for mark, tool in _TOOLS.items():
-        if mark in marks:
-            return tool
-    return labels.get(MANAGED_BY_LABEL)
 
 
 def summarize_status(obj: Mapping[str, Any]) -> str:

@@ -13,12 +13,17 @@ from controllers.api.meta import ApiObject, NamespacedRef, make_parser
 from controllers.api.zone import ATOMIC
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.model import Model
-from zonemodel.records import MAX_LISTED_TYPES, RecordType
+from zonemodel.records import MAX_LISTED_TYPES, MAX_TTL_S, RecordType
 
 UPDATE_KEYS: Final = ResourceRef(GROUP, VERSION, "updatekeys", "UpdateKey")
 
+DYNDNS_PATH: Final = "/nic/update"
+"""The URL path that dyndns2 clients request."""
+
 DYNAMIC_LABEL: Final = f"{GROUP}/dynamic-update"
 """Marks the RecordSets that the update gateway manages."""
+ADOPTED_ANNOTATION: Final = f"{GROUP}/update-adopted"
+"""Marks a RecordSet that an update took over. The value is the object's name, so the mark does not apply to a copy."""
 KEY_ANNOTATION: Final = f"{GROUP}/update-key"
 """The UpdateKey that last changed the RecordSet."""
 VALUES_ANNOTATION: Final = f"{GROUP}/update-values"
@@ -34,6 +39,17 @@ class KeySecretRef(Model):
     key: Annotated[str, Field(description="Entry that contains the base64 text of at least 16 random bytes.")] = (
         "secret"
     )
+
+
+class Dyndns(Model):
+    """Settings for updates over HTTPS with the dyndns2 protocol."""
+
+    password_key: Annotated[
+        str, Field(description="Entry of the key's Secret that contains the password, of at least 16 characters.")
+    ] = "password"
+    ttl: Annotated[
+        int, Field(ge=1, le=MAX_TTL_S, description="TTL in seconds of a new record. An existing one keeps its TTL.")
+    ] = 60
 
 
 class UpdateKeySpec(Model):
@@ -76,6 +92,21 @@ class UpdateKeySpec(Model):
             ge=0, le=2**31 - 1, description="Time until an _acme-challenge TXT record is deleted. 0 disables expiry."
         ),
     ] = 3600
+    adopt: Annotated[
+        bool,
+        Field(
+            description="Whether an update can take over an existing RecordSet of this namespace. Those that a source or a GitOps tool manages stay protected."
+        ),
+    ] = False
+    respond_when: Annotated[
+        Literal["Served", "Stored"],
+        Field(
+            description="When an update is answered: once every name server serves it, or once it is checked and stored durably."
+        ),
+    ] = "Served"
+    dyndns: Annotated[
+        Dyndns | None, Field(description="If set, the key also accepts address updates with the dyndns2 protocol.")
+    ] = None
 
     def allows(self, name: str, record_type: str | None = None) -> bool:
         """Return whether the key covers a relative name and, if it is given, a type."""

@@ -37,7 +37,7 @@ from zonemodel.records.model import (
 )
 from zonemodel.records.mx import MXBody, MXModel
 from zonemodel.records.ns import NSBody, NSModel
-from zonemodel.records.rdata import RdataModel, canonical_rdata
+from zonemodel.records.rdata import RdataModel, canonical_rdata, format_rdata, parse_rdatas, validate_rdata
 from zonemodel.records.structured import (
     DSRecord,
     NAPTRRecord,
@@ -183,6 +183,14 @@ class RecordBodies(Model):
         ),
         ATOMIC_LIST,
     ] = None
+    spelling: Annotated[
+        tuple[str, ...] | None,
+        pydantic.Field(
+            min_length=1,
+            description="Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net. or 10 MX.Example.net. Dynamic updates set this field.",
+        ),
+        ATOMIC_LIST,
+    ] = None
 
 
 MODELS: Final[Mapping[str, RecordModel[Any, Any]]] = {
@@ -210,11 +218,13 @@ _NAMED_TYPES: Final[Mapping[int, RecordType]] = {each.code: each for each in Rec
 TYPES_BY_CODE: Final[Mapping[int, RecordType]] = {each.code: each for each in CORE_TYPES}
 _TYPED_ONLY: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME, RecordType.NS})
 """Withdrawals and delegation rules read these bodies, so `rdata` would bypass them."""
+_LOWERCASE_BODIES: Final = frozenset({RecordType.CNAME.field, RecordType.MX.field, RecordType.NS.field})
+"""The bodies that allow only lowercase names, and therefore `spelling`."""
 _CHECK_OTHER_BODIES_FIRST: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.TXT})
 
 
 def present_body_fields(bodies: RecordBodies) -> tuple[str, ...]:
-    """Return the body fields that are set."""
+    """Return the body fields that are set, including `spelling`."""
     fields = vars(bodies)
     return tuple([field for field in BODY_FIELDS if fields[field] is not None])
 
@@ -244,11 +254,20 @@ def encode_bodies(bodies: RecordBodies, record_type: RecordType | None = None) -
         ValueError: No body is present, or a value has no wire format.
     """
     fields = vars(bodies)
-    kind = record_type or fields.get("type") or RecordType.parse("".join(present_body_fields(bodies)).upper())
+    kind = record_type or fields.get("type") or _infer_type(bodies)
     if kind is None or not fields[field := body_field(kind, bodies)]:
         raise ValueError("a record set needs a body")
     model: RecordModel[Any, Any] = RdataModel(kind.code) if field == "rdata" else kind.model
-    return tuple(sorted({model.to_rdata(value) for value in model.values(fields[field])}))
+    rdatas = {model.to_rdata(value) for value in model.values(fields[field])}
+    if bodies.spelling and field in _LOWERCASE_BODIES:
+        # The body decides which records exist, so the rules that read it cannot be bypassed.
+        spelled = {canonical_rdata(kind.code, wire): wire for wire in parse_rdatas(kind.code, bodies.spelling)}
+        rdatas = {spelled.get(rdata, rdata) for rdata in rdatas}
+    return tuple(sorted(rdatas))
+
+
+def _infer_type(bodies: RecordBodies) -> RecordType | None:
+    return RecordType.parse("".join(present_body_fields(bodies)).removesuffix("spelling").upper())
 
 
 def decode_rrset(record_type: RecordType, rdatas: Iterable[bytes]) -> dict[str, Any]:
@@ -268,6 +287,15 @@ def decode_rrset(record_type: RecordType, rdatas: Iterable[bytes]) -> dict[str, 
             if valid and set(encode_bodies(RecordBodies.model_validate(fields))) == expected:
                 return fields
     return {"rdata": RdataModel(record_type.code).build_body(wires)}
+
+
+def decode_spelling(record_type: RecordType, body: Mapping[str, Any], rdatas: Iterable[bytes]) -> dict[str, Any]:
+    """Return the `spelling` field that restores the case that `body`, a result of `decode_rrset`, has lost, if any."""
+    if _LOWERCASE_BODIES.isdisjoint(body):
+        return {}
+    code = record_type.code
+    texts = [format_rdata(code, wire) for wire in sorted(rdatas) if wire != canonical_rdata(code, wire)]
+    return {"spelling": texts} if texts else {}
 
 
 def decode_body(record_type: RecordType, rdatas: Iterable[bytes]) -> dict[str, Any]:
@@ -309,6 +337,22 @@ def validate_body(record: Field, toggles: ToggleLookup) -> Iterator[FieldError]:
     else:
         yield from model.validate(record, toggles)
         yield from _forbid_other_bodies(record, record_type, field)
+    if field in _LOWERCASE_BODIES and record.child("spelling").present:
+        yield from _validate_spelling(record, record_type, field)
+
+
+def _validate_spelling(record: Field, record_type: RecordType, field: str) -> Iterator[FieldError]:
+    spelling, code = record.child("spelling"), record_type.code
+    if errors := list(validate_rdata(spelling, code)):
+        yield from errors
+        return
+    try:
+        declared = encode_bodies(RecordBodies.model_validate({field: record.child(field).value}), record_type)
+    except ValueError:
+        declared = ()
+    for item, wire in zip(spelling.items(), parse_rdatas(code, spelling.value), strict=True):
+        if canonical_rdata(code, wire) not in declared:
+            yield item.error(f"a record of {record.child(field).path} in another case; change or remove {spelling.path}")
 
 
 def _validate_placement(name: Field, record_type: RecordType) -> Iterator[FieldError]:
@@ -320,8 +364,9 @@ def _validate_placement(name: Field, record_type: RecordType) -> Iterator[FieldE
 
 def _forbid_other_bodies(record: Field, record_type: str, field: str) -> Iterator[FieldError]:
     present = record.names()
+    permitted = (field, "spelling") if field in _LOWERCASE_BODIES else (field,)
     for other in BODY_FIELDS:
-        if other != field and other in present:
+        if other not in permitted and other in present:
             allowed = f"nothing; a record set of type {record_type} can set only {record.child(field).path}"
             if other == record_type.lower():
                 allowed = f"nothing when {record.child(field).path} is set"

@@ -7,9 +7,10 @@ import math
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import groupby
 from typing import Final
 
 import structlog
@@ -43,6 +44,10 @@ PROVIDER_WAIT_S: Final = 1.5
 """How long an accepted update waits for a cloud provider to report a conflict. Some clients time out after two seconds."""
 PENDING_WAIT_S: Final = 10.0
 """How long an update waits for a pending Zone to be accepted."""
+GATHER_S: Final = 0.025
+"""How long a batch waits for updates that have arrived but are still being authorized."""
+COMPOSITION_WAIT_S: Final = 1.0
+"""How long updates that were answered once stored hold back the next batch."""
 EXPIRY_RETRY_S: Final = 60.0
 WORKERS: Final = 64
 WORKERS_PER_NAMESPACE: Final = 16
@@ -64,6 +69,10 @@ class Update:
     ignored: set[Record] = field(default_factory=set)
     received_at: float = field(default_factory=time.monotonic)
 
+    @property
+    def waits_until_served(self) -> bool:
+        return self.key.spec.respond_when == "Served"
+
 
 class UpdateReconciler:
     """The only writer of dynamic RecordSets. Its queue key is a Scope."""
@@ -72,6 +81,7 @@ class UpdateReconciler:
         self._context = context
         self._keys = keys
         self._queues: dict[Scope, list[Update]] = {}
+        self._arriving: Counter[Scope] = Counter()
         self._stale: set[Scope] = set()
         """Scopes with a write that the cache may not show."""
         self._waiters: dict[Scope, asyncio.Event] = {}
@@ -88,6 +98,16 @@ class UpdateReconciler:
         for batch in self._queues.values():
             _fail(batch, RejectedError("The gateway is stopping.", Rcode.SERVFAIL))
 
+    @contextmanager
+    def expecting(self, scope: Scope) -> Iterator[None]:
+        """Hold back the scope's next batch briefly, because the caller is about to submit an update."""
+        self._arriving[scope] += 1
+        try:
+            yield
+        finally:
+            self._arriving -= Counter([scope])
+            self._wake(scope)
+
     def submit(self, update: Update) -> None:
         self._queues.setdefault(Scope.of(update.key), []).append(update)
         self.controller.enqueue(Scope.of(update.key))
@@ -96,11 +116,13 @@ class UpdateReconciler:
         if self._busy[scope.namespace] >= WORKERS_PER_NAMESPACE:
             return Requeue(_BUSY_RETRY_S)
         self._busy[scope.namespace] += 1
-        batch = self._queues.pop(scope, [])
+        batch: list[Update] = []
         try:
+            batch = await self._gather(scope)
             await self._recover(scope)
-            if batch:
-                await self._process(scope, batch)
+            # A failure to publish rolls back a whole transaction, so it must not contain updates that were answered.
+            for _, updates in groupby(batch, key=lambda update: update.waits_until_served):
+                await self._process(scope, list(updates))
             wait_s = min(await self._expire(scope), await self._keys.report(scope))
         except (TimeoutError, RejectedError, ValueError) as error:
             _log.warning(
@@ -115,6 +137,13 @@ class UpdateReconciler:
             _fail(batch, RejectedError("The update could not be stored. See the gateway's log.", Rcode.SERVFAIL))
         return Requeue(wait_s) if wait_s < math.inf else None
 
+    async def _gather(self, scope: Scope) -> list[Update]:
+        """Take the queued updates. Without the wait, the first of a burst would be published alone before the rest."""
+        if scope in self._queues:
+            with suppress(TimeoutError):
+                await self._wait(scope, lambda: scope not in self._arriving, GATHER_S)
+        return self._queues.pop(scope, [])
+
     async def _process(self, scope: Scope, batch: list[Update]) -> None:
         """Apply updates in one transaction. If it is refused, bisect the batch so that only the cause fails."""
         try:
@@ -122,13 +151,19 @@ class UpdateReconciler:
             await view.load_header()
             changes: Changes = {}
             results = {update: self._stage(view, update, changes) for update in batch}
-            applied = [update for update in batch if results[update] is None]
-            await self._publish(view, changes, _touched_by(applied))
+            touched = _touched_by([update for update in batch if results[update] is None])
+            undo = await self._store(view, changes)
+            if batch[0].waits_until_served:
+                await self._publish(view, touched, undo)
         except RejectedError as error:
             await self._retry_or_fail(scope, batch, error)
             return
         for update, result in results.items():
             update.result.set_result(result)
+        if undo and not batch[0].waits_until_served:
+            # The next undo log pauses composition, so an unbroken series of batches would never be published.
+            with suppress(TimeoutError, RejectedError):
+                await self._wait_for_progress(scope, touched, Progress.COMPOSED, COMPOSITION_WAIT_S)
 
     async def _retry_or_fail(self, scope: Scope, batch: list[Update], error: RejectedError) -> None:
         if isinstance(error, PendingError) and time.monotonic() - batch[0].received_at < PENDING_WAIT_S:
@@ -157,37 +192,42 @@ class UpdateReconciler:
         changes.update(planned)
         return None
 
-    async def _publish(self, view: ZoneView, changes: Changes, touched: Collection[RRsetKey]) -> None:
-        """Write changes and wait until the `touched` RRsets are published. Roll back before raising RejectedError."""
+    async def _store(self, view: ZoneView, changes: Changes) -> Changes:
+        """Write changes, and return those that undo them. Roll back before raising RejectedError."""
         scope, provider = view.scope, view.zone.spec.provider
-        transaction = Transaction(self._context, scope, provider, view.claims, changes)
+        transaction = Transaction(self._context, scope, provider, [*view.claims, *view.find_adopted(changes)], changes)
         try:
             await transaction.check()
             await self._commit(scope, transaction, transaction.before)
         except _DENIALS as error:
             await self._recover(scope)
             raise RejectedError(error.message) from error
+        return transaction.before
+
+    async def _publish(self, view: ZoneView, touched: Collection[RRsetKey], undo: Changes) -> None:
+        """Wait until the `touched` RRsets are published. Apply `undo` before raising RejectedError."""
+        scope, provider = view.scope, view.zone.spec.provider
         try:
             await self._wait_until_published(view, touched)
         except RejectedError:
-            undo = transaction.before
             await self._commit(scope, Transaction(self._context, scope, provider, self._claims(scope), undo), undo)
             raise
 
     async def _wait_until_published(self, view: ZoneView, touched: Collection[RRsetKey]) -> None:
         """Wait until a hosted zone serves the RRsets, or another zone's ZoneUnit has them. Raises RejectedError."""
         scope = view.scope
-
-        def has_reached(goal: Progress) -> bool:
-            return find_progress(ZoneView(self._context, scope), touched) >= goal
-
         try:
-            await self._wait(scope, partial(has_reached, Progress.CONFIRMED if view.is_hosted else Progress.COMPOSED))
+            await self._wait_for_progress(scope, touched, Progress.CONFIRMED if view.is_hosted else Progress.COMPOSED)
         except TimeoutError:
             raise RejectedError(f"Timed out. Check the conditions of Zone {scope.zone}.", Rcode.SERVFAIL) from None
         if not view.is_hosted:
             with suppress(TimeoutError):
-                await self._wait(scope, partial(has_reached, Progress.CONFIRMED), PROVIDER_WAIT_S)
+                await self._wait_for_progress(scope, touched, Progress.CONFIRMED, PROVIDER_WAIT_S)
+
+    async def _wait_for_progress(
+        self, scope: Scope, touched: Collection[RRsetKey], goal: Progress, timeout_s: float | None = None
+    ) -> None:
+        await self._wait(scope, lambda: find_progress(ZoneView(self._context, scope), touched) >= goal, timeout_s)
 
     async def _commit(self, scope: Scope, transaction: Transaction, undo: Changes) -> None:
         self._stale.add(scope)
@@ -264,14 +304,17 @@ class UpdateReconciler:
         finally:
             del self._waiters[scope]
 
+    def _wake(self, scope: Scope) -> None:
+        if scope in self._waiters:
+            self._waiters[scope].set()
+
     def _claims(self, scope: Scope) -> list[RecordSet]:
         return self._context.record_sets.by_index(SCOPE_INDEX, scope)
 
     def _scopes_for_record_set(self, change: Change[RecordSet]) -> Iterator[Scope]:
         old, new = change.old, change.new
         for scope in dynamic_scopes(new or old):
-            if scope in self._waiters:
-                self._waiters[scope].set()
+            self._wake(scope)
             if new is not None and (old is None or old.meta.annotations != new.meta.annotations):
                 yield scope
 

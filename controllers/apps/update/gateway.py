@@ -14,12 +14,13 @@ import dns.opcode
 import dns.rrset
 import structlog
 from dns.rcode import Rcode
-from dns.rdataclass import IN
+from dns.rdataclass import IN, NONE
 from dns.rdatatype import RdataType
 
 from controllers.api.update_key import UpdateKey, tsig_name
 from controllers.apps.update.controller import TIMEOUT_S, Update, UpdateReconciler
-from controllers.apps.update.keys import KeyStore
+from controllers.apps.update.dyndns import AddressRequest, Code, HostResult, plan_addresses
+from controllers.apps.update.keys import Credentials, KeyStore
 from controllers.apps.update.message import PARSE_ERRORS, Record, RejectedError, Request, relative_name
 from controllers.apps.update.plan import type_name, validate_updates
 from controllers.apps.update.replay import POSSIBLE_REPLAY, Failure, Result, Signature
@@ -65,7 +66,8 @@ class UpdateGateway:
     def cached_secret(self, name: str) -> bytes | None:
         """Return the last known secret for a TSIG name. It is good for prioritizing requests, not for authorizing them."""
         key = self._keys.find(name) if self.ready.is_set() else None
-        return self._keys.state(key).secret if key else None
+        cached = self._keys.state(key).cached if key else None
+        return cached.secret if cached else None
 
     async def handle(self, wire: bytes, client: str, udp: bool = False) -> AsyncGenerator[bytes]:
         """Yield the responses to any packet."""
@@ -88,6 +90,53 @@ class UpdateGateway:
             yield reply
             await asyncio.sleep(0)
 
+    async def update_addresses(self, request: AddressRequest) -> list[HostResult]:
+        """Apply a dyndns2 request. Return a result for each hostname, or one that applies to all."""
+        try:
+            self._require_ready()
+            key = await self._check_password(request)
+        except (RejectedError, KubeError) as error:
+            code = Code.BADAUTH if _as_rejection(error).rcode == Rcode.NOTAUTH else Code.UNAVAILABLE
+            if self._log_budget.try_acquire(time.monotonic()):
+                self._log.warning("request rejected", key=request.username[:253], client=request.client, error=str(error))
+            return [HostResult(code)]
+        # The updates continue if the client disconnects.
+        tasks = [self._tasks.create_task(self._update_host(key, request, name)) for name in request.hostnames]
+        return await asyncio.shield(asyncio.gather(*tasks))
+
+    async def _check_password(self, request: AddressRequest) -> UpdateKey:
+        """Authenticate a dyndns2 request and charge its key. Raises RejectedError or KubeError."""
+
+        def verify(credentials: Credentials | None) -> UpdateKey:
+            if credentials is None or not credentials.has_password(request.password):
+                raise RejectedError("Unknown username or wrong password.", Rcode.NOTAUTH)
+            return credentials.key
+
+        found = self._keys.find(request.username)
+        key = verify(await self._keys.read_cached(found) if found else None)
+        for _ in request.hostnames:
+            self._keys.limit_rate(dns.opcode.UPDATE, key)
+        return verify(await self._keys.read_current(key))
+
+    async def _update_host(self, key: UpdateKey, request: AddressRequest, hostname: str) -> HostResult:
+        log = self._log.bind(key=tsig_name(key.key), hostname=hostname, client=request.client, protocol="dyndns2")
+        try:
+            records = plan_addresses(ZoneView(self._context, Scope.of(key)), key, hostname, request.addresses)
+            if not records:
+                return HostResult(Code.NOCHG, request.addresses)
+            # Without the prerequisite, an address beside a CNAME would be skipped and reported as a success.
+            no_cname = Record(records[0].name, RdataType.CNAME, NONE, 0, b"")
+            update = Update(key, [no_cname], records)
+            self._reconciler.submit(update)
+            if rejection := await asyncio.shield(update.result):
+                raise rejection
+        except Exception as error:  # One update must not stop the gateway.
+            failure, unexpected = _as_rejection(error), not isinstance(error, RejectedError | KubeError)
+            log.warning("update rejected", rcode=failure.rcode.name, error=str(error), exc_info=unexpected)
+            return HostResult(Code.for_rcode(failure.rcode))
+        log.info("update applied", records=_describe(records))
+        return HostResult(Code.GOOD, request.addresses)
+
     async def _dispatch(self, request: Request, client: str) -> Iterable[bytes]:
         self._require_ready()
         key = await self._keys.authenticate(request) if request.tsig else None
@@ -101,7 +150,7 @@ class UpdateGateway:
             return _answer(request, self._find_zone(request), None)
         if request.opcode == dns.opcode.UPDATE:
             return [await self._update_once(request, key, client)]
-        self._keys.limit_rate(request, key)
+        self._keys.limit_rate(request.opcode, key)
         key = await self._keys.confirm(request, key)
         view = ZoneView(self._context, Scope.of(key))
         await view.load_header()
@@ -137,7 +186,7 @@ class UpdateGateway:
         self._require_ready()
         replay_log = self._keys.replay_log(key)
         try:
-            self._keys.limit_rate(request, key)
+            self._keys.limit_rate(request.opcode, key)
         except RejectedError as error:
             replay_log.add_throttled(signature, Failure.of(error))
             # The reconcile saves the log. A write for every throttled update would defeat the rate limit.
@@ -151,9 +200,10 @@ class UpdateGateway:
         """Apply and log an update."""
         log = self._log.bind(key=tsig_name(key.key), zone=request.name.to_text(True), client=client)
         try:
-            # The signature is stored first, so that no crash or failure lets the update be evaluated twice.
-            await self._keys.save_replay_log(key)
-            key = await self._keys.confirm(request, key)
+            with self._reconciler.expecting(Scope.of(key)):
+                # The signature is stored first, so that no crash or failure lets the update be evaluated twice.
+                await self._keys.save_replay_log(key)
+                key = await self._keys.confirm(request, key)
             if request.rdtype != RdataType.SOA:
                 raise RejectedError("The zone section must have type SOA.", Rcode.FORMERR)
             view = ZoneView(self._context, Scope.of(key))

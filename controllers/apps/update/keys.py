@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import hmac
 import math
 import time
 from base64 import b64decode
 from collections import OrderedDict, defaultdict
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -29,6 +31,7 @@ from kube.timestamp import format_time, utc_now
 from zonemodel.name import to_wire
 
 MIN_SECRET_BYTES: Final = 16
+MIN_PASSWORD_BYTES: Final = 16
 SECRET_CACHE_S: Final = 1.0
 """Forged requests cause at most one Secret read per key in this time."""
 RECHECK_S: Final = {True: 60.0, False: 5.0}
@@ -37,13 +40,34 @@ RECHECK_S: Final = {True: 60.0, False: 5.0}
 _log = structlog.get_logger(__name__)
 
 
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    """A key and the content of its Secret. A value that is missing, invalid or revoked has no bytes."""
+
+    key: UpdateKey
+    secret: bytes = field(default=b"", repr=False)
+    password: bytes = field(default=b"", repr=False)
+
+    def has_password(self, password: bytes) -> bool:
+        return bool(self.password) and hmac.compare_digest(self.password, password)
+
+
 @dataclass(slots=True)
 class KeyState:
-    """The cached secret, rate limits and timers of one UpdateKey."""
+    """The cached credentials, rate limits and timers of one UpdateKey.
+
+    Attributes:
+        cached: None if the Secret has not been read or may not be read.
+        confirmed: The result of the read without caches whose number is `confirmed_read`.
+    """
 
     buckets: dict[int, TokenBucket] = field(default_factory=dict)
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    secret: bytes | None = None
+    cached: Credentials | None = None
+    confirm_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    confirmed: Credentials | None = None
+    confirmed_read: int = 0
+    started_reads: int = 0
     secret_due_at: float = 0.0
     status_due_at: float = 0.0
 
@@ -56,6 +80,22 @@ class _StoredLog:
     uid: str = ""
     saved_version: int = 0
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+
+def parse_credentials(key: UpdateKey, stored: Mapping[str, Any]) -> Credentials:
+    """Read the TSIG secret and the dyndns2 password from a key's Secret."""
+    if "deletionTimestamp" in stored["metadata"]:
+        return Credentials(key)
+    data = stored.get("data") or {}
+    secret_text = b"".join(b64decode(data.get(key.spec.secret_ref.key, "")).split())
+    try:
+        secret = b64decode(secret_text, validate=True)
+    except ValueError:
+        secret = b""
+    password = b64decode(data.get(key.spec.dyndns.password_key, "")).strip() if key.spec.dyndns else b""
+    # A password is sent with every request and is stored by routers, so it must not allow signing updates.
+    is_valid_password = len(password) >= MIN_PASSWORD_BYTES and password not in (secret_text, secret)
+    return Credentials(key, secret if len(secret) >= MIN_SECRET_BYTES else b"", password if is_valid_password else b"")
 
 
 class KeyStore:
@@ -98,6 +138,7 @@ class KeyStore:
         required_version = log.version
         async with stored.lock:
             if stored.saved_version < required_version:
+                await asyncio.sleep(0)  # The other callers that are ready to run can then share this write.
                 version = log.version
                 await self._write_status(key, {"recentUpdates": [each.dump() for each in log.dump()]})
                 stored.saved_version = version
@@ -110,42 +151,62 @@ class KeyStore:
         """Verify a signature with cached data. Raises RejectedError or KubeError."""
         if (key := self.find(request.key_name.to_text(omit_final_dot=True))) is None:
             raise RejectedError("Unknown key. A key's name is NAME.NAMESPACE.", Rcode.NOTAUTH, Rcode.BADKEY)
+        request.verify((await self.read_cached(key)).secret, key.spec.algorithm)
+        return key
+
+    async def read_cached(self, key: UpdateKey) -> Credentials:
+        """Return credentials that are at most SECRET_CACHE_S old. Raises RejectedError or KubeError."""
         state = self.state(key)
         async with state.lock:
             if time.monotonic() >= state.secret_due_at:
                 try:
-                    state.secret = await self._read_secret(key)
+                    state.cached = await self._read_credentials(key)
                 except Forbidden:
-                    state.secret = None
+                    state.cached = None
                 finally:
                     state.secret_due_at = time.monotonic() + SECRET_CACHE_S
-        if state.secret is None:
+        if state.cached is None:
             raise RejectedError(
                 f"The key's Secret cannot be read. See the status of UpdateKey {key.key}.", Rcode.SERVFAIL
             )
-        request.verify(state.secret, key.spec.algorithm)
-        return key
+        return state.cached
 
-    def limit_rate(self, request: Request, key: UpdateKey) -> None:
+    def limit_rate(self, opcode: int, key: UpdateKey) -> None:
         """Raise RejectedError above the key's rate. Queries count separately, because anyone can replay them."""
         rate, now_s = key.spec.requests_per_second, time.monotonic()
         if (
             not self.state(key)
-            .buckets.setdefault(request.opcode, TokenBucket(rate, 10 * rate, now_s))
+            .buckets.setdefault(opcode, TokenBucket(rate, 10 * rate, now_s))
             .try_acquire(now_s)
         ):
             raise RejectedError(f"The key exceeded {rate} requests per second. Retry or raise spec.requestsPerSecond.")
 
     async def confirm(self, request: Request, key: UpdateKey) -> UpdateKey:
         """Verify an authentic request again without caches, so that revocation is immediate. Return the current key."""
-        secret = b""
-        with suppress(NotFound):
-            key = parse_update_key(
-                await self._client.get(UPDATE_KEYS, namespace=key.meta.namespace, name=key.meta.name)
-            )
-            secret = self.state(key).secret = b"" if key.deleting else await self._read_secret(key)
-        request.verify(secret, key.spec.algorithm)
-        return key
+        current = await self.read_current(key)
+        request.verify(current.secret, current.key.spec.algorithm)
+        return current.key
+
+    async def read_current(self, key: UpdateKey) -> Credentials:
+        """Return a key and its Secret from a read that starts after this call. Concurrent callers share one."""
+        state = self.state(key)
+        required_read = state.started_reads + 1
+        async with state.confirm_lock:
+            if state.confirmed is None or state.confirmed_read < required_read:
+                await asyncio.sleep(0)  # The other callers that are ready to run can then share this read.
+                state.started_reads += 1
+                state.confirmed = await self._read_current(key)
+                state.confirmed_read = state.started_reads
+            return state.confirmed
+
+    async def _read_current(self, key: UpdateKey) -> Credentials:
+        try:
+            stored = await self._client.get(UPDATE_KEYS, namespace=key.meta.namespace, name=key.meta.name)
+        except NotFound:
+            return Credentials(key)
+        key = parse_update_key(stored)
+        credentials = self.state(key).cached = Credentials(key) if key.deleting else await self._read_credentials(key)
+        return credentials
 
     async def report(self, scope: Scope) -> float:
         """Update the status of a scope's keys, and return the seconds until the next check."""
@@ -190,25 +251,26 @@ class KeyStore:
             return "ZoneNotResolved", str(error)
         state, ref = self.state(key), key.spec.secret_ref
         try:
-            state.secret = await self._read_secret(key)
+            credentials = state.cached = await self._read_credentials(key)
         except Forbidden:
             return "GatewayNotAllowed", (
                 f"The update gateway may not read Secret {ref.name}, so updates fail. Ask an administrator to add "
                 f"{ref.name} to the chart value updateGateway.namespaces.{key.meta.namespace}."
             )
-        if not state.secret:
+        if not credentials.secret:
             expected = f"the base64 text of at least {MIN_SECRET_BYTES} bytes"
             return "InvalidSecret", f'Secret {ref.name} must exist, and its entry "{ref.key}" must be {expected}.'
+        if key.spec.dyndns and not credentials.password:
+            expected = f"a password of at least {MIN_PASSWORD_BYTES} characters that differs from the TSIG secret"
+            return "InvalidSecret", f'The entry "{key.spec.dyndns.password_key}" of Secret {ref.name} must be {expected}.'
         return "Accepted", f"Clients must use the key name {tsig_name(key.key)}."
 
-    async def _read_secret(self, key: UpdateKey) -> bytes:
-        """Return the TSIG secret, or no bytes if it is missing or invalid."""
+    async def _read_credentials(self, key: UpdateKey) -> Credentials:
         try:
             found = await self._client.get(SECRETS, namespace=key.meta.namespace, name=key.spec.secret_ref.name)
-            secret = b64decode(b"".join(b64decode(found["data"][key.spec.secret_ref.key]).split()), validate=True)
-        except (NotFound, KeyError, ValueError):
-            return b""
-        return secret if len(secret) >= MIN_SECRET_BYTES and "deletionTimestamp" not in found["metadata"] else b""
+        except NotFound:
+            return Credentials(key)
+        return parse_credentials(key, found)
 
     async def _write_status(self, key: UpdateKey, status: dict[str, Any]) -> None:
         namespace, name = key.key

@@ -59,6 +59,12 @@ def relative_name(name: dns.name.Name, origin: dns.name.Name) -> str | None:
     return name.relativize(origin).canonicalize().to_text() if name.is_subdomain(origin) else None
 
 
+def _add_rrset(renderer: Any, section: int, rrset: dns.rrset.RRset) -> None:
+    """Add records without compressing their data, because a pointer would change its case (RFC 4343 section 4.1)."""
+    opaque = [dns.rdata.GenericRdata(each.rdclass, each.rdtype, each.to_wire()) for each in rrset]
+    renderer.add_rrset(section, dns.rrset.from_rdata_list(rrset.name, rrset.ttl, opaque))
+
+
 class Request:
     """A message whose records are located but not decoded. The constructor raises one of PARSE_ERRORS."""
 
@@ -142,7 +148,7 @@ class Request:
         try:
             for section, rrsets in ((dns.renderer.ANSWER, answer), (dns.renderer.AUTHORITY, authority)):
                 for rrset in rrsets:
-                    renderer.add_rrset(section, rrset)
+                    _add_rrset(renderer, section, rrset)
             return self._finish(renderer)
         except dns.exception.TooBig:
             self._mac_context = None
@@ -156,7 +162,7 @@ class Request:
                 if renderer.output.tell() + len(rdata.to_wire()) > _TRANSFER_CHUNK_BYTES:
                     yield self._finish(renderer)
                     renderer = self._start(dns.flags.AA)
-                renderer.add_rrset(dns.renderer.ANSWER, dns.rrset.from_rdata(rrset.name, rrset.ttl, rdata))
+                _add_rrset(renderer, dns.renderer.ANSWER, dns.rrset.from_rdata(rrset.name, rrset.ttl, rdata))
         yield self._finish(renderer)
 
     def _start(self, flags: int) -> Any:

@@ -33,12 +33,26 @@ class Value(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Content:
-    """The records of an RRset by canonical rdata. `writer` is the UpdateKey that last changed them."""
+    """The records of an RRset by canonical rdata.
+
+    Attributes:
+        writer: The UpdateKey that last changed the records.
+        read_only: Whether the gateway does not manage the records.
+        adoptable: Whether read-only records are in a RecordSet of the key's namespace, which a key may take over.
+        generated: Whether read-only records come from the ZoneClass or the provider instead of a RecordSet.
+    """
 
     ttl: int = 0
     values: Mapping[bytes, Value] = field(default_factory=dict)
     writer: str = field(default="", compare=False)
     read_only: bool = field(default=False, compare=False)
+    adoptable: bool = field(default=False, compare=False)
+    generated: bool = field(default=False, compare=False)
+
+    @property
+    def rdatas(self) -> set[bytes]:
+        """The records as they were sent."""
+        return {value.rdata for value in self.values.values()}
 
     def without(self, rdatas: Iterable[bytes]) -> Content:
         removed = set(rdatas)
@@ -121,7 +135,7 @@ def plan_updates(
 
     The records are applied in order to copies of their nodes, which are then compared with the originals. An update
     may therefore delete and re-add records that it is not allowed to change, as clients that synchronize a zone do.
-    `on_ignored` receives the records that the RFC requires a server to skip.
+    `on_ignored` receives the records that are skipped without an error.
 
     Raises:
         RejectedError: A record is malformed, or the net result changes an RRset that the gateway does not manage.
@@ -142,12 +156,39 @@ def plan_updates(
     for name, node in nodes.items():
         for code, new in node.items():
             old = read(name).get(code, EMPTY)
-            if _is_unchanged(old, new):
+            adopts = old.adoptable and key.spec.adopt
+            if _is_unchanged(old, new, adopts=adopts):
                 continue
-            if old.read_only or RecordType.from_code(code) is None:
-                raise RejectedError(f"{name} {type_name(code)} is not managed by dynamic updates from this namespace.")
-            changes[name, code] = replace(new, writer=key.meta.name)
+            if _keeps_generated((name, code), old, new):
+                on_ignored(Record(name, code, IN if new.values else ANY, new.ttl, b""))
+                continue
+            if not adopts:
+                _require_managed(name, code, old)
+            changes[name, code] = Content(new.ttl, new.values, key.meta.name)
     return changes
+
+
+def _keeps_generated(rrset: RRsetKey, old: Content, new: Content) -> bool:
+    """Return whether a change to records from the ZoneClass is skipped instead of refused.
+
+    Tools that synchronize a whole zone send these records with their own default TTL, or delete the apex NS set if their
+    configuration has none. Neither is worth failing the rest of the update (compare RFC 2136 section 3.4.2.4).
+    """
+    if not old.generated:
+        return False
+    if not new.values:
+        return rrset == (APEX, RdataType.NS)
+    return old.values.keys() == new.values.keys()
+
+
+def _require_managed(name: str, code: int, content: Content) -> None:
+    subject = f"{name} {type_name(code)}"
+    if content.adoptable:
+        raise RejectedError(f"{subject} was not created by a dynamic update. Set spec.adopt of the key to take it over.")
+    if content.generated:
+        raise RejectedError(f"{subject} comes from the ZoneClass or the provider, so an update cannot change it.")
+    if content.read_only or RecordType.from_code(code) is None:
+        raise RejectedError(f"{subject} is not managed by dynamic updates from this namespace.")
 
 
 def _is_ignored(record: Record, node: _Node) -> bool:
@@ -190,11 +231,13 @@ def _expiry(record: Record, key: UpdateKey, now_s: int) -> int:
     return now_s + lifetime_s if lifetime_s else 0
 
 
-def _is_unchanged(old: Content, new: Content) -> bool:
+def _is_unchanged(old: Content, new: Content, *, adopts: bool) -> bool:
     if not old.read_only:
         return new == old  # This includes the key and expiry time, so adding a challenge again extends its life.
     if not old.values:
         return new is old  # An alias looks empty, but deleting it is a change.
+    if adopts:  # A client that reads its records back also needs a change of case to be applied.
+        return (old.ttl, old.rdatas) == (new.ttl, new.rdatas)
     return (old.ttl, old.values.keys()) == (new.ttl, new.values.keys())
 
 

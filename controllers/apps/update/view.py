@@ -7,7 +7,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from typing import Final, NamedTuple
 
@@ -20,7 +20,7 @@ from pydantic import TypeAdapter
 from controllers.api.condition import ConditionResult, ConditionStatus
 from controllers.api.group import HOSTED_ZONES
 from controllers.api.record_set import RecordSet, RecordSetSpec
-from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, VALUES_ANNOTATION, UpdateKey
+from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION, VALUES_ANNOTATION, UpdateKey
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.apps.update.message import RejectedError
@@ -74,10 +74,12 @@ def object_name(zone: ObjectKey, name: str, record_type: str) -> str:
 
 
 def dynamic_scopes(claim: RecordSet | None) -> tuple[Scope, ...]:
-    """Return the scope of a RecordSet if the gateway created it. A copy with the same label does not qualify."""
+    """Return the scope of a RecordSet if the gateway created or adopted it. A copy with the same label does not qualify."""
     if claim is None or DYNAMIC_LABEL not in claim.meta.labels:
         return ()
     scope = Scope.of(claim)
+    if claim.meta.annotations.get(ADOPTED_ANNOTATION) == claim.meta.name:
+        return (scope,)
     return (scope,) if claim.meta.name.startswith(object_name(scope.zone, claim.spec.name, claim.spec.type)) else ()
 
 
@@ -171,8 +173,31 @@ class ZoneView:
         """Return the RRsets at a name, including staged changes."""
         if name not in self._nodes:
             node = {code: content for (owner, code), content in self.header.items() if owner == name}
-            self._nodes[name] = node | {code: read_content(each) for code, each in self._sources.get(name, {}).items()}
+            self._nodes[name] = node | {code: self._read(each) for code, each in self._sources.get(name, {}).items()}
         return self._nodes[name]
+
+    def _read(self, source: RecordSet | UnitRecordSet) -> Content:
+        claim = self._find_static(source)
+        if claim is None:
+            return read_content(source)
+        content = read_content(claim)
+        return replace(content, read_only=True, adoptable=bool(content.values))
+
+    def find_adopted(self, changes: Changes) -> list[RecordSet]:
+        """Return the RecordSets that staged changes take over."""
+        sources = (self._sources.get(name, {}).get(code) for name, code in changes)
+        return [claim for source in sources if (claim := self._find_static(source))]
+
+    def _find_static(self, source: RecordSet | UnitRecordSet | None) -> RecordSet | None:
+        """Return the RecordSet of a ZoneUnit item if it is in this namespace."""
+        if not isinstance(source, UnitRecordSet) or source.key.namespace != self.scope.namespace:
+            return None
+        claim = self._context.record_sets.get(source.key)
+        if claim is None or claim.deleting:
+            return None
+        # The item may belong to an earlier object with the same name.
+        is_same = (Scope.of(claim), claim.spec.name, claim.spec.type) == (self.scope, source.name, source.type)
+        return claim if is_same else None
 
     def stage(self, changes: Changes, key: UpdateKey) -> None:
         """Make changes visible to later updates of a batch. Raises RejectedError if they exceed the key's limits."""
@@ -252,4 +277,4 @@ def read_content(source: RecordSet | UnitRecordSet) -> Content:
 @lru_cache(maxsize=256)
 def _parse_content(code: int, ttl: int, *texts: str) -> Content:
     rdatas = [parse_rdata(code, text.lower(), dns.name.root) for text in texts]
-    return Content(ttl, {rdata: Value(rdata) for rdata in rdatas}, read_only=True)
+    return Content(ttl, {rdata: Value(rdata) for rdata in rdatas}, read_only=True, generated=True)

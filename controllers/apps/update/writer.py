@@ -18,16 +18,17 @@ from pydantic import ConfigDict, TypeAdapter
 
 from controllers.api.condition import ConditionStatus
 from controllers.api.group import API_VERSION, RECORD_SETS
+from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, parse_record_set
-from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UNDO_ANNOTATION, VALUES_ANNOTATION
+from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION, UNDO_ANNOTATION, VALUES_ANNOTATION
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
-from controllers.apps.update.view import Scope, UpdateContext, digest, object_name, read_content
+from controllers.apps.update.view import Scope, UpdateContext, digest, dynamic_scopes, object_name, read_content
 from kube.errors import NotFound
 from kube.objects import ObjectKey, ObjectMeta, dump_json
 from kube.timestamp import format_time, utc_now
-from zonemodel.records import RecordType, decode_rrset, present_body_fields
+from zonemodel.records import RecordType, decode_rrset, decode_spelling, present_body_fields
 from zonemodel.records.rdata import canonical_rdata
 
 _CONCURRENCY: Final = 8
@@ -52,7 +53,8 @@ class PendingError(RejectedError):
 class Transaction:
     """The writes that apply `changes` to a scope's RecordSets. `before` is the content that they replace.
 
-    The constructor raises RejectedError if a RecordSet cannot represent the records.
+    One of `claims` that the gateway does not manage yet is adopted by its first write. It is changed in place, so its
+    name keeps resolving. The constructor raises RejectedError if a RecordSet cannot represent the records.
     """
 
     def __init__(
@@ -65,10 +67,13 @@ class Transaction:
         self.before = {key: stored[key] for key in self._changes}
         self._upserts = {key: self._build_manifest(key) for key, content in self._changes.items() if content.values}
         self._deletions = [key for key in self._changes if key not in self._upserts]
+        self._adopted = {claim.key: claim for claim in self._live.values() if not dynamic_scopes(claim)}
         self._versions: dict[ObjectKey, int] = {}
 
     async def check(self) -> None:
         """Raise RejectedError or KubeError if the core controller or admission would reject a part of the change."""
+        for claim in self._adopted.values():
+            await self._check_adoption(claim)
         now, claims = format_time(utc_now()), []
         for key in self._changes:
             old = self._live.get(key)
@@ -81,6 +86,14 @@ class Transaction:
             raise PendingError(message, Rcode.SERVFAIL) if status is ConditionStatus.UNKNOWN else RejectedError(message)
         if len(claims) > 1:  # Unlike the other writes, a deletion cannot be undone in place.
             await self._write_all(self._deletions, dry_run=True)
+
+    async def _check_adoption(self, claim: RecordSet) -> None:
+        # The gateway may list RecordSets but not get them.
+        selector = f"metadata.name={claim.meta.name}"
+        listing = await self._client.list(RECORD_SETS, namespace=claim.meta.namespace, field_selector=selector)
+        for stored in listing.items:
+            if obstacle := find_adoption_obstacle(stored):
+                raise RejectedError(f"{claim.spec.name} {claim.spec.type} cannot be adopted, because {obstacle}.")
 
     async def commit(self, undo: Changes, holder: ObjectMeta | None = None) -> None:
         """Write the changes. `holder` is the RecordSet that already has the undo log, if any. Raises KubeError."""
@@ -123,7 +136,8 @@ class Transaction:
         manager, namespace = f"update-key/{writer}"[:128], self._scope.namespace
         if manifest is None:
             meta = self._live[key].meta
-            if not dry_run and writer not in ("", self.before[key].writer):
+            has_new_author = writer not in ("", self.before[key].writer)
+            if not dry_run and (has_new_author or meta.key in self._adopted):
                 await self._annotate(meta, {KEY_ANNOTATION: writer}, manager)
             with suppress(NotFound):
                 await self._client.delete(
@@ -134,7 +148,7 @@ class Transaction:
             stored = await self._client.create(RECORD_SETS, manifest, field_manager=manager)
         else:
             patch = {
-                "metadata": {"uid": old.meta.uid, "annotations": manifest["metadata"]["annotations"]},
+                "metadata": self._patch_metadata(old.meta, manifest["metadata"]["annotations"]),
                 "spec": dict.fromkeys(present_body_fields(old.spec)) | manifest["spec"],
             }
             stored = await self._client.patch_merge(
@@ -145,7 +159,7 @@ class Transaction:
         return meta
 
     async def _annotate(self, meta: ObjectMeta, annotations: dict[str, str | None], manager: str | None = None) -> None:
-        patch = {"metadata": {"uid": meta.uid, "annotations": annotations}}
+        patch = {"metadata": self._patch_metadata(meta, annotations)}
         with suppress(NotFound):
             stored = await self._client.patch_merge(
                 RECORD_SETS, patch, namespace=meta.namespace, name=meta.name, field_manager=manager
@@ -153,11 +167,18 @@ class Transaction:
             if meta.key in self._versions:
                 self._versions[meta.key] = int(stored["metadata"]["resourceVersion"])
 
+    def _patch_metadata(self, meta: ObjectMeta, annotations: dict[str, str | None]) -> dict[str, Any]:
+        if meta.key not in self._adopted:
+            return {"uid": meta.uid, "annotations": annotations}
+        annotations = {**annotations, ADOPTED_ANNOTATION: meta.name}
+        return {"uid": meta.uid, "labels": {DYNAMIC_LABEL: "true"}, "annotations": annotations}
+
     def _build_manifest(self, key: RRsetKey) -> dict[str, Any]:
         (name, code), content, (namespace, zone) = key, self._changes[key], self._scope
         kind = type_name(code)
         try:
-            body = decode_rrset(RecordType(kind), (value.rdata for value in content.values.values()))
+            body = decode_rrset(RecordType(kind), content.rdatas)
+            body |= decode_spelling(RecordType(kind), body, content.rdatas)
         except ValueError as error:
             raise RejectedError(f"A RecordSet cannot represent {name} {kind}: {error}") from error
         names = (object_name(zone, name, kind) + (f"-{number}" if number else "") for number in count())

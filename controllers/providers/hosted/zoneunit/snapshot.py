@@ -97,7 +97,10 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
     if body is None:
         return invalid(f"{body_key} is missing")
     ttl = DEFAULT_TTL_S if source.ttl is None else source.ttl
-    record = HostedRecordSet.model_validate({"name": source.name, "type": source.type, "ttl": ttl, body_key: body})
+    fields = {"name": source.name, "type": source.type, "ttl": ttl, body_key: body}
+    if source.spelling:
+        fields["spelling"] = source.spelling
+    record = HostedRecordSet.model_validate(fields)
     try:
         to_wire(source.name.removeprefix("@"))
         octets = answer_octets(encode_bodies(record))

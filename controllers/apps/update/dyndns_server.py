@@ -1,0 +1,61 @@
+"""The HTTPS listener for dyndns2."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import Final
+
+from aiohttp import web
+
+from controllers.api.update_key import DYNDNS_PATH
+from controllers.apps.update.dyndns import BadRequestError, Code, HostResult, parse_request
+from controllers.apps.update.gateway import UpdateGateway
+from kube.http_server import HttpLimits, HttpListener, origin_error
+
+_LIMITS: Final = HttpLimits(connections=256, buffered_bytes=4 * 1024 * 1024, shutdown_s=10.0)
+
+
+class DyndnsListenError(OSError):
+    """A failure to bind the dyndns2 address."""
+
+
+@asynccontextmanager
+async def serve_dyndns(gateway: UpdateGateway, host: str | None, port: int, tls: ssl.SSLContext) -> AsyncIterator[int]:
+    """Serve on one address, or on all if `host` is None, and yield the port. Raises DyndnsListenError."""
+    listener = HttpListener(partial(_handle, gateway), _LIMITS, tls)
+    try:
+        try:
+            await listener.listen(host, port)
+        except OSError as error:
+            raise DyndnsListenError(f"cannot listen on port {port}: {error.strerror}; check --dyndns") from error
+        yield listener.port
+    finally:
+        await listener.stop()
+
+
+async def _handle(gateway: UpdateGateway, request: web.BaseRequest) -> web.Response:
+    if request.path != DYNDNS_PATH:
+        raise web.HTTPNotFound(text=f"Send dyndns2 updates to {DYNDNS_PATH}.\n")
+    if request.method != "GET":
+        raise web.HTTPMethodNotAllowed(request.method, ["GET"])
+    # A browser remembers the password, and would then send it on behalf of any page. Every Host is acceptable.
+    if problem := origin_error(request, [request.url.host or ""]):
+        raise web.HTTPForbidden(text=f"{problem}\n")
+    try:
+        authorization = request.headers.get("Authorization", "")
+        update = parse_request(authorization, list(request.query.items()), request.remote or "")
+    except BadRequestError as error:
+        return _respond([HostResult(error.code)])
+    return _respond(await gateway.update_addresses(update))
+
+
+def _respond(results: list[HostResult]) -> web.Response:
+    """Clients read the result from the body. Only a missing or wrong password has its own HTTP status."""
+    response = web.Response(text="\n".join(map(str, results)), headers={"Cache-Control": "no-store"})
+    if results[0].code is Code.BADAUTH:
+        response.set_status(401)
+        response.headers["WWW-Authenticate"] = 'Basic realm="dns-api"'
+    return response
