@@ -79,9 +79,7 @@ def create_command(
     ] = None,
     adopt: Annotated[
         bool,
-        typer.Option(
-            "--adopt", help="Allow taking over existing records, except those of a source or a GitOps tool."
-        ),
+        typer.Option("--adopt", help="Allow taking over existing records, except those of a source or a GitOps tool."),
     ] = False,
     dyndns: Annotated[
         bool, typer.Option("--dyndns", help="Also accept dyndns2 updates, and print a password for a router.")
@@ -186,9 +184,7 @@ def list_command(
         for key in map(parse_update_key, listing.items):
             spec = key.spec
             scope = (str(spec.zone_ref.resolve_key(key.meta.namespace)), ",".join(spec.names), ",".join(spec.types))
-            rows.append(
-                (key.meta.name, tsig_name(key.key), *scope, _status(key))
-            )
+            rows.append((key.meta.name, tsig_name(key.key), *scope, _status(key)))
         typer.echo("\n".join(TableWriter().format_rows(rows)))
         return 0
 

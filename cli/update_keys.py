@@ -234,7 +234,5 @@ async def find_server(client: Client) -> Address:
         return address
     with suppress(Forbidden):
         for found in (await client.list(SERVICES, label_selector="app.kubernetes.io/component=update-gateway")).items:
-            for port in found["spec"]["ports"]:
-                if port.get("name") != "dyndns":
-                    return found["spec"]["clusterIP"], port["port"]
+            return found["spec"]["clusterIP"], found["spec"]["ports"][0]["port"]
     raise CommandError("cannot find the address of a name server or the update gateway; set --server HOST:PORT")

@@ -571,6 +571,14 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    spelling:
+                      type: array
+                      description: Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net.
+                        or 10 MX.Example.net. Dynamic updates set this field.
+                      minItems: 1
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     name:
                       type: string
                       description: Name relative to the zone, such as www, *.apps, or @ for the apex.
@@ -992,6 +1000,14 @@ spec:
                           type: array
                           description: Records in zone file syntax, instead of a typed body. Names end with a dot. Not allowed
                             for A, AAAA, CNAME or NS.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        spelling:
+                          type: array
+                          description: Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net.
+                            or 10 MX.Example.net. Dynamic updates set this field.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:

@@ -312,6 +312,13 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: string
+              spelling:
+                type: array
+                description: Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net.
+                  or 10 MX.Example.net. Dynamic updates set this field.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: string
               zoneRef:
                 type: object
                 description: Zone that contains the records. Immutable.

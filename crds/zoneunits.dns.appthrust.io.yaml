@@ -559,6 +559,14 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    spelling:
+                      type: array
+                      description: Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net.
+                        or 10 MX.Example.net. Dynamic updates set this field.
+                      minItems: 1
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     recordSetNamespace:
                       type: string
                       description: Namespace of the RecordSet.

@@ -233,6 +233,18 @@ updateGateway:
     # Name servers forward updates to this Service. Expose it only for external clients without the hosted provider.
     type: ClusterIP
     annotations: {}
+  # Address updates from routers over HTTPS, with the dyndns2 protocol. They use the Service dns-api-dyndns.
+  dyndns:
+    enabled: false
+    # Name of a kubernetes.io/tls Secret. If issuerRef.name is set, cert-manager issues it for dnsNames.
+    secretName: dns-api-dyndns-tls
+    dnsNames: []
+    issuerRef:
+      name: ""
+      kind: ClusterIssuer
+    service:
+      type: LoadBalancer
+      annotations: {}
   serviceAccount:
     # If false, the ServiceAccount must already exist.
     create: true

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, Final
+from typing import Any
 
 from cli.api.conditions import find_condition, is_current
 from cli.api.connection import CommandError
@@ -34,7 +34,6 @@ from zonemodel.records import RecordBodies, RecordType, encode_bodies
 from zonemodel.records.rdata import format_rdata
 
 NEEDS_CONFIRMATION: Final = "NeedsConfirmation"
-
 
 @dataclass(frozen=True, slots=True)
 class Owner:
@@ -69,8 +68,6 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
         return Owner(f"UpdateKey {name}".strip(), "send a dynamic update instead")
     tool = find_tool(metadata)
     return Owner(tool, "change its manifest instead") if tool else None
-
-
 
 
 def summarize_status(obj: Mapping[str, Any]) -> str:

@@ -13,6 +13,7 @@ import uvloop
 
 from cli.flags import parse_address, with_option_groups
 from cli.run.help_sections import sectioned_command
+from cli.run.dyndns_options import DyndnsOptions
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import (
     ProviderFactory,
@@ -22,6 +23,7 @@ from cli.run.process import flatten_exceptions, tune_gc
 from cli.run.server import ServerOptions, parse_addresses
 from controllers.apps.registry import AppsConfig
 from controllers.registry import REGISTRATIONS
+from controllers.apps.update.dyndns_server import DyndnsListenError
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
 from server.process import STARTUP_ERRORS, raise_open_file_limit
@@ -32,10 +34,11 @@ from standalone.up.console import UpConsole
 from standalone.up.run import up
 from standalone.up.web_console import DEFAULT_PORT
 
-EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, TimeoutError)
+EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, DyndnsListenError, TimeoutError)
 
 
 _COMMON, _CONSOLE, _PROVIDERS, _SOURCES = "Common options", "Web console", "Providers", "Records from sources"
+_DYNDNS: Final = "Address updates from routers"
 _OTHER: Final = "Other options"
 _COMMON_OPTIONS: Final = frozenset({"dns", "data_dir", "manifests", "prune", "demo", "api", "log_level", "help"})
 _SERVER_SECTIONS: Final = {
@@ -55,6 +58,8 @@ def _section_of(option: str) -> str:
         return _COMMON
     if option.startswith("console"):
         return _CONSOLE
+    if option.startswith("dyndns"):
+        return _DYNDNS
     if option == "log_format":
         return _SERVER_SECTIONS["logging"]
     if option.startswith(tuple(f"{each.name}_" for each in REGISTRATIONS)):
@@ -71,7 +76,7 @@ def _section_of(option: str) -> str:
 
 
 def register(app: typer.Typer) -> None:
-    titles = (_COMMON, _CONSOLE, _PROVIDERS, _SOURCES, *_SERVER_SECTIONS.values(), _OTHER)
+    titles = (_COMMON, _CONSOLE, _PROVIDERS, _SOURCES, _DYNDNS, *_SERVER_SECTIONS.values(), _OTHER)
     app.command("up", cls=sectioned_command(titles, _section_of))(with_option_groups(with_up_options(up_command)))
 
 
@@ -79,6 +84,7 @@ def up_command(
     providers: ProviderFactory,
     apps: AppsConfig,
     server_options: ServerOptions,
+    dyndns_options: DyndnsOptions,
     manifests: Annotated[
         list[Path] | None,
         typer.Option(
@@ -132,6 +138,7 @@ def up_command(
         api=parse_address(api, "--api"),
         web_console=None if console == "off" else parse_address(console, "--console"),
         server=server,
+        dyndns=dyndns_options.build_config(),
         demo=demo,
         prune=prune,
         providers=providers(SYSTEM_NAMESPACE),

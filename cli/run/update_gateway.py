@@ -12,10 +12,12 @@ from typing import Annotated
 import typer
 import uvloop
 
-from cli.flags import parse_listen_address
+from cli.flags import parse_listen_address, with_option_groups
+from cli.run.dyndns_options import DyndnsOptions
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager import Identity, MetricsListen
 from cli.run.process import tune_gc
+from controllers.apps.update.dyndns_server import DyndnsConfig, serve_dyndns
 from controllers.apps.update.listener import listen as listen_on
 from controllers.core.zoneunit.inputs import CoreInformers
 from controllers.manager import UPDATE_LEASE_NAME, build_update_gateway
@@ -29,10 +31,11 @@ Address = tuple[str | None, int]
 
 
 def register(app: typer.Typer) -> None:
-    app.command("update-gateway")(update_gateway_command)
+    app.command("update-gateway")(with_option_groups(update_gateway_command))
 
 
 def update_gateway_command(
+    dyndns_options: DyndnsOptions,
     listen: Annotated[str, typer.Option(metavar="[HOST]:PORT", help="UDP and TCP listen address.")] = "127.0.0.1:5354",
     kubeconfig: Annotated[Path | None, typer.Option(help="Path to the kubeconfig file.")] = None,
     namespace: Annotated[str, typer.Option(envvar="POD_NAMESPACE", help="Namespace of the Lease.")] = "dns-api-system",
@@ -48,6 +51,7 @@ def update_gateway_command(
     configure_logging(log_format=log_format, level=log_level)
     address = parse_listen_address(listen, "--listen")
     metrics = None if metrics_listen is None else parse_listen_address(metrics_listen, "--metrics-listen")
+    dyndns = dyndns_options.build_config()
     try:
         client = connect(kubeconfig, field_manager=UPDATE_LEASE_NAME)
         elector = LeaderElector(
@@ -55,13 +59,15 @@ def update_gateway_command(
         )
         tune_gc()
         with suppress(asyncio.CancelledError):
-            uvloop.run(_run(client, elector, address, metrics))
+            uvloop.run(_run(client, elector, address, metrics, dyndns))
     except (KubeError, MetricsListenError, OSError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(1) from error
 
 
-async def _run(client: Client, elector: LeaderElector, address: Address, metrics: Address | None) -> None:
+async def _run(
+    client: Client, elector: LeaderElector, address: Address, metrics: Address | None, dyndns: DyndnsConfig | None
+) -> None:
     core = CoreInformers.from_client(client)
     gateway = build_update_gateway(client, core)
     task = asyncio.current_task()
@@ -78,10 +84,13 @@ async def _run(client: Client, elector: LeaderElector, address: Address, metrics
     async with client, listen_on(gateway, *address) as drain, AsyncExitStack() as stack:
         if metrics is not None:
             await stack.enter_async_context(MetricsServer(*metrics, is_ready=gateway.ready.is_set))
+        dyndns_stack = await stack.enter_async_context(AsyncExitStack())
+        if dyndns is not None:
+            await dyndns_stack.enter_async_context(serve_dyndns(gateway, dyndns))
         async with asyncio.TaskGroup() as tasks:
             for informer in core:
                 tasks.create_task(informer.run())
             tasks.create_task(lead())
             await stopping.wait()
-            await drain()
+            await asyncio.gather(drain(), dyndns_stack.aclose())
             task.cancel()

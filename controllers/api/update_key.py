@@ -95,7 +95,7 @@ class UpdateKeySpec(Model):
     adopt: Annotated[
         bool,
         Field(
-            description="Whether an update can take over an existing RecordSet of this namespace. Those that a source or a GitOps tool manages stay protected."
+            description="Whether updates can take over RecordSets of this namespace, except those of a source or a GitOps tool."
         ),
     ] = False
     respond_when: Annotated[

@@ -574,6 +574,14 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    spelling:
+                      type: array
+                      description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve.
+                        Set by dynamic updates.
+                      minItems: 1
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     name:
                       type: string
                       description: Name relative to the zone, such as www, *.apps, or @ for the apex.
@@ -995,6 +1003,14 @@ spec:
                           type: array
                           description: Records in zone file syntax, instead of a typed body. Names end with a dot. Not allowed
                             for A, AAAA, CNAME or NS.
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                        spelling:
+                          type: array
+                          description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters
+                            to serve. Set by dynamic updates.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:

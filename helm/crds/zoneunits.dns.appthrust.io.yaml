@@ -562,6 +562,14 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    spelling:
+                      type: array
+                      description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve.
+                        Set by dynamic updates.
+                      minItems: 1
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
                     recordSetNamespace:
                       type: string
                       description: Namespace of the RecordSet.

@@ -135,6 +135,15 @@
 {{- if and $hosted (eq (include "dns-api.service-account" (list . "manager")) (include "dns-api.service-account" (list . "server"))) }}
 {{- fail "providers.hosted.server.serviceAccount.name: must differ from serviceAccount.name, because name servers must not have the manager's permissions" }}
 {{- end }}
+{{- $dyndns := .Values.updateGateway.dyndns | default dict }}
+{{- if $dyndns.enabled }}
+{{- if not .Values.updateGateway.enabled }}
+{{- fail "updateGateway.dyndns.enabled: requires updateGateway.enabled" }}
+{{- end }}
+{{- if and $dyndns.issuerRef.name (not $dyndns.dnsNames) }}
+{{- fail "updateGateway.dyndns.dnsNames: at least one name is required when issuerRef.name is set" }}
+{{- end }}
+{{- end }}
 {{- if .Values.updateGateway.enabled }}
 {{- if and .Release.IsUpgrade .Values.rbac.create (not (kindIs "map" .Values.updateGateway.namespaces)) }}
 {{- fail (print "updateGateway.namespaces: must be set, because the gateway now serves only namespaces that opt in, and existing keys would stop working. List the keys with `kubectl get updatekeys -A -o custom-columns=NAMESPACE:.metadata.namespace,SECRET:.spec.secretRef.name`, and add --set 'updateGateway.namespaces.NAMESPACE={SECRET,...}' for each namespace. If there are none, add --set-json 'updateGateway.namespaces={}'") }}

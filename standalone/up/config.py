@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from controllers.apps.registry import AppsConfig
+from controllers.apps.update.dyndns_server import DyndnsConfig
 from controllers.providers.registration import EnabledProvider
 from server.config import ServerConfig
 
@@ -28,6 +29,7 @@ class UpConfig:
     manifests: tuple[Path, ...] = ()
     api: tuple[str, int] = ("127.0.0.1", 6443)
     web_console: tuple[str, int] | None = None
+    dyndns: DyndnsConfig | None = None
     demo: bool = False
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()

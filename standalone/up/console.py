@@ -48,6 +48,7 @@ class UpConsole:
         kubeconfig: Path,
         applied: Sequence[ManifestDocument],
         problems: Sequence[DocumentError],
+        dyndns_url: str | None = None,
     ) -> None:
         """Print the listen addresses and apply results."""
         self._print_line("dns-api is up.")
@@ -55,6 +56,8 @@ class UpConsole:
         self._print_line(f"  console     {web_console}")
         for address in dns:
             self._print_line(f"  DNS         {address} (UDP and TCP)")
+        if dyndns_url:
+            self._print_line(f"  dyndns2     {dyndns_url}")
         self._print_line(f"  kubeconfig  {kubeconfig}")
         self.print_apply_result(len(applied), problems)
 

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
+from controllers.apps.update.dyndns_server import serve_dyndns
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.manager import Manager, ManagerConfig
 from kube.client import Client
@@ -171,6 +172,7 @@ async def run_components(
             await before_name_server()
         async with _blame_failing_writes(api):
             name_server = await _start_name_server(stack, client, config)
+        dyndns_url = await stack.enter_async_context(serve_dyndns(gateway, config.dyndns)) if config.dyndns else None
         pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
         source = ManifestSource(client, config.manifests, pruner)
         applied, problems = await source.apply_all()
@@ -181,7 +183,9 @@ async def run_components(
         if sample is not None:
             await wait_until_programmed(client, sample)
         web_console = await _start_web_console(stack, config, name_server)
-        console.print_ready(api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems)
+        console.print_ready(
+            api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems, dyndns_url
+        )
         has_zones = bool((await client.list(ZONES)).items)
         console.print_examples(
             query_address(name_server.addresses[0], api.url), config.kubeconfig, sample, has_zones=has_zones

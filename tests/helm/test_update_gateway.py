@@ -63,3 +63,27 @@ def test_name_servers_can_reach_the_gateway() -> None:
     port = container(manifests, "update-gateway")["ports"][1]["containerPort"]
     rule = {"ports": [{"port": port, "protocol": "TCP"}], "to": [{"podSelector": {"matchLabels": service["selector"]}}]}
     assert rule in find_object(manifests, "NetworkPolicy", "dns-api-server")["spec"]["egress"]
+
+
+def test_dyndns_is_opt_in_and_has_its_own_service_and_certificate() -> None:
+    dyndns = ("updateGateway.dyndns.enabled=true", "updateGateway.dyndns.issuerRef.name=acme")
+    assert "requires updateGateway.enabled" in render_error(*BASE, *dyndns)
+    enabled = (*BASE, "updateGateway.enabled=true")
+    assert "dns-api-dyndns" not in str(render(*enabled))
+    assert "dnsNames" in render_error(*enabled, *dyndns)
+
+    objects = render(*enabled, *dyndns, "updateGateway.dyndns.dnsNames={dyn.example.com}")
+    service = find_object(objects, "Service", "dns-api-dyndns")["spec"]
+    assert ([port["targetPort"] for port in service["ports"]], service["externalTrafficPolicy"]) == (
+        ["dyndns"],
+        "Local",
+    )
+    pod = find_object(objects, "Deployment", GATEWAY)["spec"]["template"]["spec"]
+    certificate = find_object(objects, "Certificate", "dns-api-dyndns")["spec"]
+    assert pod["volumes"][0]["secret"]["secretName"] == certificate["secretName"]
+    assert (
+        f"--dyndns-key={pod['containers'][0]['volumeMounts'][0]['mountPath']}/tls.key" in pod["containers"][0]["args"]
+    )
+    assert {"port": 8443, "protocol": "TCP"} in find_object(objects, "NetworkPolicy", GATEWAY)["spec"]["ingress"][0][
+        "ports"
+    ]

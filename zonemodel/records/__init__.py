@@ -187,7 +187,7 @@ class RecordBodies(Model):
         tuple[str, ...] | None,
         pydantic.Field(
             min_length=1,
-            description="Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net. or 10 MX.Example.net. Dynamic updates set this field.",
+            description="Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve. Set by dynamic updates.",
         ),
         ATOMIC_LIST,
     ] = None
@@ -352,7 +352,9 @@ def _validate_spelling(record: Field, record_type: RecordType, field: str) -> It
         declared = ()
     for item, wire in zip(spelling.items(), parse_rdatas(code, spelling.value), strict=True):
         if canonical_rdata(code, wire) not in declared:
-            yield item.error(f"a record of {record.child(field).path} in another case; change or remove {spelling.path}")
+            yield item.error(
+                f"a record of {record.child(field).path} in another case; change or remove {spelling.path}"
+            )
 
 
 def _validate_placement(name: Field, record_type: RecordType) -> Iterator[FieldError]:

@@ -315,6 +315,13 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: string
+              spelling:
+                type: array
+                description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve.
+                  Set by dynamic updates.
+                x-kubernetes-list-type: atomic
+                items:
+                  type: string
               zoneRef:
                 type: object
                 description: Zone that contains the records. Immutable.

@@ -116,6 +116,33 @@ spec:
                 default: 3600
                 minimum: 0
                 maximum: 2147483647
+              adopt:
+                type: boolean
+                description: Whether updates can take over RecordSets of this namespace, except those of a source or a GitOps
+                  tool.
+                default: false
+              respondWhen:
+                type: string
+                description: 'When an update is answered: once every name server serves it, or once it is checked and stored
+                  durably.'
+                enum:
+                - Served
+                - Stored
+                default: Served
+              dyndns:
+                type: object
+                description: If set, the key also accepts address updates with the dyndns2 protocol.
+                properties:
+                  passwordKey:
+                    type: string
+                    description: Entry of the key's Secret that contains the password, of at least 16 characters.
+                    default: password
+                  ttl:
+                    type: integer
+                    description: TTL in seconds of a new record. An existing one keeps its TTL.
+                    default: 60
+                    minimum: 1
+                    maximum: 2147483647
           status:
             type: object
             description: Observed state of the UpdateKey. Written by controllers.

@@ -87,7 +87,7 @@ def parse_request(authorization: str, parameters: Sequence[tuple[str, str]], cli
     if not hostnames or not all(map(_is_full_name, hostnames)):
         raise BadRequestError(Code.NOTFQDN)
     # Clients send these by default to say that they want no extra records. We cannot honor other values.
-    if any(each.lower() not in _SWITCHED_OFF for each in _list_values(parameters, ("offline", "wildcard", "backmx"))):
+    if any(each.lower() not in _SWITCHED_OFF for each in _list_values(parameters, ("offline", "wildcard", "mx"))):
         raise BadRequestError(Code.BADAGENT)
     texts = _list_values(parameters, _ADDRESS_PARAMETERS) or [client]
     return AddressRequest(username, password, tuple(hostnames), _parse_addresses(texts), client)

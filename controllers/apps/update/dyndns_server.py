@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Final, Protocol
 
 from aiohttp import web
 
@@ -18,21 +20,42 @@ from kube.http_server import HttpLimits, HttpListener, origin_error
 _LIMITS: Final = HttpLimits(connections=256, buffered_bytes=4 * 1024 * 1024, shutdown_s=10.0)
 
 
+class Certificate(Protocol):
+    """A TLS context, and a loop that reloads its key pair."""
+
+    context: ssl.SSLContext
+
+    async def watch(self) -> None: ...
+
+
+@dataclass(frozen=True, slots=True)
+class DyndnsConfig:
+    """The listener's address and certificate. `host=None` binds all addresses."""
+
+    host: str | None
+    port: int
+    certificate: Certificate
+
+
 class DyndnsListenError(OSError):
     """A failure to bind the dyndns2 address."""
 
 
 @asynccontextmanager
-async def serve_dyndns(gateway: UpdateGateway, host: str | None, port: int, tls: ssl.SSLContext) -> AsyncIterator[int]:
-    """Serve on one address, or on all if `host` is None, and yield the port. Raises DyndnsListenError."""
-    listener = HttpListener(partial(_handle, gateway), _LIMITS, tls)
+async def serve_dyndns(gateway: UpdateGateway, config: DyndnsConfig) -> AsyncIterator[str]:
+    """Serve dyndns2, and yield the URL. Raises DyndnsListenError."""
+    listener = HttpListener(partial(_handle, gateway), _LIMITS, config.certificate.context)
+    reloading = asyncio.create_task(config.certificate.watch())
     try:
         try:
-            await listener.listen(host, port)
+            await listener.listen(config.host, config.port)
         except OSError as error:
-            raise DyndnsListenError(f"cannot listen on port {port}: {error.strerror}; check --dyndns") from error
-        yield listener.port
+            raise DyndnsListenError(f"cannot listen on port {config.port}: {error.strerror}; check --dyndns") from error
+        host = config.host or "0.0.0.0"
+        yield f"https://{f'[{host}]' if ':' in host else host}:{listener.port}{DYNDNS_PATH}"
     finally:
+        reloading.cancel()
+        await asyncio.gather(reloading, return_exceptions=True)
         await listener.stop()
 
 

@@ -98,7 +98,9 @@ class UpdateGateway:
         except (RejectedError, KubeError) as error:
             code = Code.BADAUTH if _as_rejection(error).rcode == Rcode.NOTAUTH else Code.UNAVAILABLE
             if self._log_budget.try_acquire(time.monotonic()):
-                self._log.warning("request rejected", key=request.username[:253], client=request.client, error=str(error))
+                self._log.warning(
+                    "request rejected", key=request.username[:253], client=request.client, error=str(error)
+                )
             return [HostResult(code)]
         # The updates continue if the client disconnects.
         tasks = [self._tasks.create_task(self._update_host(key, request, name)) for name in request.hostnames]

@@ -174,11 +174,7 @@ class KeyStore:
     def limit_rate(self, opcode: int, key: UpdateKey) -> None:
         """Raise RejectedError above the key's rate. Queries count separately, because anyone can replay them."""
         rate, now_s = key.spec.requests_per_second, time.monotonic()
-        if (
-            not self.state(key)
-            .buckets.setdefault(opcode, TokenBucket(rate, 10 * rate, now_s))
-            .try_acquire(now_s)
-        ):
+        if not self.state(key).buckets.setdefault(opcode, TokenBucket(rate, 10 * rate, now_s)).try_acquire(now_s):
             raise RejectedError(f"The key exceeded {rate} requests per second. Retry or raise spec.requestsPerSecond.")
 
     async def confirm(self, request: Request, key: UpdateKey) -> UpdateKey:
@@ -262,7 +258,10 @@ class KeyStore:
             return "InvalidSecret", f'Secret {ref.name} must exist, and its entry "{ref.key}" must be {expected}.'
         if key.spec.dyndns and not credentials.password:
             expected = f"a password of at least {MIN_PASSWORD_BYTES} characters that differs from the TSIG secret"
-            return "InvalidSecret", f'The entry "{key.spec.dyndns.password_key}" of Secret {ref.name} must be {expected}.'
+            return (
+                "InvalidSecret",
+                f'The entry "{key.spec.dyndns.password_key}" of Secret {ref.name} must be {expected}.',
+            )
         return "Accepted", f"Clients must use the key name {tsig_name(key.key)}."
 
     async def _read_credentials(self, key: UpdateKey) -> Credentials:

@@ -184,7 +184,9 @@ def _keeps_generated(rrset: RRsetKey, old: Content, new: Content) -> bool:
 def _require_managed(name: str, code: int, content: Content) -> None:
     subject = f"{name} {type_name(code)}"
     if content.adoptable:
-        raise RejectedError(f"{subject} was not created by a dynamic update. Set spec.adopt of the key to take it over.")
+        raise RejectedError(
+            f"{subject} was not created by a dynamic update. Set spec.adopt of the key to take it over."
+        )
     if content.generated:
         raise RejectedError(f"{subject} comes from the ZoneClass or the provider, so an update cannot change it.")
     if content.read_only or RecordType.from_code(code) is None:

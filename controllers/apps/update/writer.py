@@ -21,7 +21,13 @@ from controllers.api.group import API_VERSION, RECORD_SETS
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, parse_record_set
-from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, KEY_ANNOTATION, UNDO_ANNOTATION, VALUES_ANNOTATION
+from controllers.api.update_key import (
+    ADOPTED_ANNOTATION,
+    DYNAMIC_LABEL,
+    KEY_ANNOTATION,
+    UNDO_ANNOTATION,
+    VALUES_ANNOTATION,
+)
 from controllers.apps.update.message import RejectedError
 from controllers.apps.update.plan import EMPTY, Changes, Content, RRsetKey, Value, type_name
 from controllers.apps.update.view import Scope, UpdateContext, digest, dynamic_scopes, object_name, read_content

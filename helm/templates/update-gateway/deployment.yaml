@@ -6,6 +6,7 @@ labels:
 {{- end }}
 {{- if .Values.updateGateway.enabled }}
 {{- $gateway := .Values.updateGateway }}
+{{- $dyndns := $gateway.dyndns | default dict }}
 {{- $pod := dict "part" $gateway "component" "update-gateway" "root" . }}
 apiVersion: apps/v1
 kind: Deployment
@@ -44,6 +45,11 @@ spec:
         - --namespace={{ .Release.Namespace }}
         - --log-level={{ .Values.manager.log.level }}
         - --log-format={{ .Values.manager.log.format }}
+        {{- if $dyndns.enabled }}
+        - --dyndns=:8443
+        - --dyndns-certificate=/etc/dns-api/dyndns/tls.crt
+        - --dyndns-key=/etc/dns-api/dyndns/tls.key
+        {{- end }}
         securityContext:
           {{- toYaml .Values.securityContext | nindent 10 }}
         resources:
@@ -52,6 +58,9 @@ spec:
         - {name: dns, containerPort: 5354, protocol: UDP}
         - {name: dns-tcp, containerPort: 5354, protocol: TCP}
         - {name: http, containerPort: 8080, protocol: TCP}
+        {{- if $dyndns.enabled }}
+        - {name: dyndns, containerPort: 8443, protocol: TCP}
+        {{- end }}
         startupProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 1
@@ -63,4 +72,12 @@ spec:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 2
           timeoutSeconds: 2
+      {{- if $dyndns.enabled }}
+        volumeMounts:
+        - {name: dyndns-tls, mountPath: /etc/dns-api/dyndns, readOnly: true}
+      volumes:
+      - name: dyndns-tls
+        secret:
+          secretName: {{ $dyndns.secretName | quote }}
+      {{- end }}
 {{- end }}

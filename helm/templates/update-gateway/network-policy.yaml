@@ -13,6 +13,9 @@ spec:
   - ports:
     - {port: 5354, protocol: UDP}
     - {port: 5354, protocol: TCP}
+    {{- if (.Values.updateGateway.dyndns).enabled }}
+    - {port: 8443, protocol: TCP}
+    {{- end }}
   - ports:
     - {port: 8080, protocol: TCP}
     {{- with .Values.networkPolicy.metricsFrom }}

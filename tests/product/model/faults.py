@@ -11,8 +11,6 @@ from enum import Enum
 
 
 class Fault(Enum):
-    KEY_LOCKED_OUT = "an update key cannot change existing records, and `key create` does not say so"
-    UPDATE_LOWERCASED = "the targets in a dynamic update are served in lowercase"
     CNAME_AT_NAME_SERVER = "`plan` accepts a CNAME at a name that has a name server's address from the ZoneClass"
 
 

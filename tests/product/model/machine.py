@@ -309,48 +309,50 @@ class Operations(ActionMachine):
     # Dynamic updates
 
     @action(4, change=changes(), replace=st.booleans())
-    def update_add(self, change: Change, replace: bool) -> None:
-        self._update(change.namespace, change.key, delete=replace, add=change.rrset)
+    def update_add(self, change: Change, replace: bool, adopt: bool = False) -> None:
+        self._update(change.namespace, change.key, delete=replace, add=change.rrset, adopt=adopt)
 
-    @action(3, when=lambda self: self.zone.entries, pick=picks, keep=st.booleans())
-    def update_existing(self, pick: int, keep: bool) -> None:
+    @action(3, when=lambda self: self.zone.entries, pick=picks, keep=st.booleans(), adopt=st.booleans())
+    def update_existing(self, pick: int, keep: bool, adopt: bool) -> None:
         """Replace or delete a record set that exists, as ddclient and DHCP servers do."""
         key = sorted(self.zone.entries)[pick % len(self.zone.entries)]
         add = RRset(120, frozenset(VALUES[key.type][-1:])) if keep else None
-        self._update(self.zone.entries[key].writer.namespace, key, delete=True, add=add)
+        self._update(self.zone.entries[key].writer.namespace, key, delete=True, add=add, adopt=adopt)
 
-    def _update(self, namespace: str, key: Key, *, delete: bool, add: RRset | None) -> None:
-        update_key, writer = self._update_key(namespace), Writer(namespace, Via.UPDATE)
-        stored = lowercase_targets(key, add) if add and Fault.UPDATE_LOWERCASED in self.tolerated else add
-        wanted = apply_update(self.zone.served, key, delete=delete, add=stored).get(key)
+    def _update(self, namespace: str, key: Key, *, delete: bool, add: RRset | None, adopt: bool) -> None:
+        update_key, writer = self._update_key(namespace, adopt), Writer(namespace, Via.UPDATE)
+        wanted = apply_update(self.zone.served, key, delete=delete, add=add).get(key)
         rcode = self.up.update(update_key.tsig, key, delete=delete, add=add)
         if wanted == self.zone.served.get(key):
             assert rcode in ("NOERROR", "REFUSED"), "an update without effect may be refused if it is not allowed"
             return
 
-        if key in GLUE:
+        zone = self.zone.adopt(writer, key) if adopt else self.zone
+        if key in GLUE and key not in zone.keys_of(writer):
             expected = None
         elif wanted:
-            expected = self._expect(lambda: self.zone.put(writer, key, wanted))
+            expected = self._expect(lambda: zone.put(writer, key, wanted))
         else:
-            expected = self._expect(lambda: self.zone.remove(writer, [key]))
+            expected = self._expect(lambda: zone.remove(writer, [key]))
         assert rcode == ("REFUSED" if expected is None else "NOERROR"), f"the response is {rcode}"
         is_locked_out = key in update_key.existing and key in self.zone.keys_of(Writer(namespace, Via.HAND))
-        if is_locked_out and key not in GLUE and Fault.KEY_LOCKED_OUT not in self.tolerated:
+        if is_locked_out and not adopt:
             assert "warning" in update_key.output, f"the key cannot change {key}, and `key create` did not say so"
         self.zone = expected or self.zone
         checks.assert_served(self.up, self.zone)
 
-    def _update_key(self, namespace: str) -> UpdateKey:
-        """Return the key of a namespace, creating it on first use."""
-        if namespace not in self.keys:
-            result = self.up.run("key", "create", "client", "--zone", f"{OWNER}/{DOMAIN}", namespace=namespace)
+    def _update_key(self, namespace: str, adopt: bool) -> UpdateKey:
+        """Return a key of a namespace, creating it on first use."""
+        name, options = ("adopter", ["--adopt"]) if adopt else ("client", [])
+        tsig_name = f"{name}.{namespace}"
+        if tsig_name not in self.keys:
+            result = self.up.run("key", "create", name, "--zone", f"{OWNER}/{DOMAIN}", *options, namespace=namespace)
             secret = re.search(r'secret "(.*)"', result.stdout)
             assert secret, result
             existing = frozenset(self.zone.keys_of(Writer(namespace, Via.HAND)))
-            self.keys[namespace] = UpdateKey(dns.tsig.Key(f"client.{namespace}", secret[1]), result.stderr, existing)
-        self.up.ok("wait", "updatekey/client", "--for=condition=Accepted", namespace=namespace)
-        return self.keys[namespace]
+            self.keys[tsig_name] = UpdateKey(dns.tsig.Key(tsig_name, secret[1]), result.stderr, existing)
+        self.up.ok("wait", f"updatekey/{name}", "--for=condition=Accepted", namespace=namespace)
+        return self.keys[tsig_name]
 
     # Tenancy
 

@@ -40,8 +40,6 @@ def plan_cname_at_name_server(steps: Operations) -> None:
 
 
 REPRODUCTIONS: dict[Fault, Callable[[Operations], None]] = {
-    Fault.KEY_LOCKED_OUT: lambda steps: steps.update_add(Change(OWNER, HOME, ADDRESS._replace(ttl=60)), replace=True),
-    Fault.UPDATE_LOWERCASED: lambda steps: steps.update_add(Change(OWNER, Key("cdn", "CNAME"), TARGET), replace=False),
     Fault.CNAME_AT_NAME_SERVER: plan_cname_at_name_server,
 }
 
@@ -114,3 +112,16 @@ def test_settings_undelete_move_and_restore() -> None:
         ):
             step()
             steps.check_everything()
+def test_updates_adopt_records_and_keep_their_case() -> None:
+    with closing(Script(tolerated=frozenset(Fault))) as steps:
+        steps.create_zone({HOME: ADDRESS})
+        moved = Change(OWNER, HOME, RRset(60, frozenset({"192.0.2.2"})))
+        steps.update_add(moved, replace=True, adopt=False)
+        assert steps.zone.served[HOME] == ADDRESS
+        steps.update_add(moved, replace=True, adopt=True)
+        assert steps.zone.served[HOME] == moved.rrset
+        steps.update_add(Change(OWNER, Key("cdn", "CNAME"), TARGET), replace=False)
+        steps.update_add(
+            Change(OWNER, Key("@", "MX"), RRset(300, frozenset({"10 ASPMX.L.EXAMPLE.NET."}))), replace=True
+        )
+        steps.check_everything()

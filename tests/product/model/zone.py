@@ -119,6 +119,12 @@ class Zone:
         neighbors = (self.entries.get(Key(key.name, kind)) for kind in ADDRESS_TYPES - {key.type})
         return any(each and each.writer.namespace != writer.namespace for each in neighbors)
 
+    def adopt(self, writer: Writer, key: Key) -> Zone:
+        """Give a record set to `writer` if its namespace wrote it by hand."""
+        if key not in self.keys_of(Writer(writer.namespace, Via.HAND)):
+            return self
+        return replace(self, entries={**self.entries, key: Entry(self.entries[key].rrset, writer)})
+
     def remove(self, writer: Writer, keys: Iterable[Key]) -> Zone:
         keys = set(keys)
         if not keys <= set(self.keys_of(writer)):

@@ -6,7 +6,7 @@ import asyncio
 from base64 import b64encode
 from dataclasses import replace
 from typing import Any
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import dns.message
 import dns.rrset
@@ -22,7 +22,7 @@ from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, parse_update_
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit
 from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.gateway import UpdateGateway
-from controllers.apps.update.keys import KeyStore
+from controllers.apps.update.keys import Credentials, KeyStore
 from controllers.apps.update.message import RejectedError, Request
 from controllers.apps.update.plan import Content
 from controllers.apps.update.publication import Progress, find_progress
@@ -70,7 +70,7 @@ class Gateway:
         )
         self.gateway = UpdateGateway(self.context)
         self.gateway._keys, self.gateway._tasks = KeyStore(self.context), tasks
-        self.gateway._reconciler = Mock(submit=lambda update: update.result.set_result(None))
+        self.gateway._reconciler = MagicMock(submit=lambda update: update.result.set_result(None))
         self.gateway.ready.set()
         self.secret: dict[str, Any] = {"metadata": {}, "data": {"secret": b64encode(b64encode(SECRET))}}
         put(self.context.zones, build.zone(provider=CLOUD, allowedRecordSets=[GRANT]))
@@ -289,10 +289,10 @@ async def test_unfinished_update_fails(gateway: Gateway, is_cancelled: bool, mon
 async def test_recreated_key_inherits_signatures_but_not_the_secret(gateway: Gateway) -> None:
     keys, old = gateway.gateway._keys, gateway.update_key
     new, signature = replace(old, meta=replace(old.meta, uid="new")), Signature(2**40, "x")
-    keys.state(old).secret = SECRET
+    keys.state(old).cached = Credentials(old, SECRET)
     keys.replay_log(old).add(signature, asyncio.Future())
     keys._on_change(Change(old.key, old, new))
-    assert keys.state(old).secret is None
+    assert keys.state(old).cached is None
     assert keys.replay_log(new).find(signature) is not None
 
 
