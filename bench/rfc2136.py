@@ -1,19 +1,22 @@
-"""Latency from sending a signed dynamic update to receiving the first answer that contains it.
+"""Latency of signed dynamic updates, alone and in bursts of ten.
 
-One client adds a name at a time over TCP. Every server stores the change on disk before it responds. BIND and Knot
+Each update adds a name over UDP. Every server stores the change on disk and serves it before it responds. BIND and Knot
 append to a journal. In `dns-api up`, the change passes through admission, a RecordSet, a ZoneUnit and a HostedZone.
+The rows for "stored" use a key that is answered before the change is served. The servers take turns, and the result is
+the median time until the last response.
 """
 
 from __future__ import annotations
 
 import re
+import socket
 import subprocess
 import sys
 import time
 from base64 import b64encode
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import replace
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -24,22 +27,59 @@ import dns.update
 
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND, KNOT, ROOT, NameServer, run_server, scratch_directory
-from bench.report import Measurement, median, percentile
-from bench.standalone_process import run_standalone
+from bench.report import Measurement, median
+from bench.standalone_process import StandaloneProcess, run_standalone
 
-UPDATES: Final = 100
+TIMEOUT_S: Final = 30
+PAUSE_S: Final = 0.5
+"""Lets `dns-api up` finish its status and history writes, and keeps a key below its rate limit."""
+SERVED, STORED = "dns-api", "dns-api, stored"
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    title: str
+    updates: int
+    rounds: int
+    times_bind: float
+
+
+WORKLOADS: Final = (Workload("one dynamic update", 1, 31, 5), Workload("10 dynamic updates at once", 10, 11, 4))
+
+
+@dataclass(frozen=True, slots=True)
+class Primary:
+    """A server that accepts updates for `domain`."""
+
+    port: int
+    domain: str
+    key: dns.tsig.Key
 
 
 def measure() -> Iterator[Measurement]:
-    with run_standalone(ROOT / "examples/hosted") as up:
-        command = [sys.executable, "-m", "cli.main", "key", "create", "bench", "--zone=example.com"]
-        key_file = subprocess.check_output([*command, f"--kubeconfig={up.kubeconfig}"], text=True)
-        key = dns.tsig.Key(*re.findall('"(.*)"', key_file))
-        yield from _measure_latency("dns-api", up.dns_port, "example.com", key)
-    for server in (BIND, KNOT):
-        if server.is_installed:
-            with run_primary(server, key) as port:
-                yield from _measure_latency(server.name, port, ORIGIN, key)
+    with ExitStack() as stack:
+        up = stack.enter_context(run_standalone(ROOT / "examples/hosted"))
+        primaries = {SERVED: create_key(up, "served"), STORED: create_key(up, "stored")}
+        key = primaries[SERVED].key
+        for server in (BIND, KNOT):
+            if server.is_installed:
+                primaries[server.name] = Primary(stack.enter_context(run_primary(server, key)), ORIGIN, key)
+        for workload in WORKLOADS:
+            results = _compare(primaries, workload)
+            for name, elapsed_ms in results.items():
+                yield Measurement(f"{workload.title}: {name}", elapsed_ms, "ms")
+            if BIND.name in results:
+                ratio, servers = (
+                    results[SERVED] / results[BIND.name],
+                    {name: results[name] for name in (SERVED, BIND.name)},
+                )
+                yield Measurement(f"{workload.title} (ms)", ratio, "x", at_most=workload.times_bind, servers=servers)
+
+
+def create_key(up: StandaloneProcess, respond_when: str) -> Primary:
+    command = [sys.executable, "-m", "cli.main", "key", "create", respond_when, f"--respond-when={respond_when}"]
+    key_file = subprocess.check_output([*command, "--zone=example.com", f"--kubeconfig={up.kubeconfig}"], text=True)
+    return Primary(up.dns_port, "example.com", dns.tsig.Key(*re.findall('"(.*)"', key_file)))
 
 
 @contextmanager
@@ -66,21 +106,40 @@ def run_primary(server: NameServer, key: dns.tsig.Key) -> Iterator[int]:
             yield process.port
 
 
-def _measure_latency(server: str, port: int, domain: str, key: dns.tsig.Key) -> Iterator[Measurement]:
-    elapsed_ms = []
-    for number in range(UPDATES):
-        update, query = (
-            dns.update.UpdateMessage(domain, keyring=key),
-            dns.message.make_query(f"n{number}.{domain}", "A"),
-        )
-        update.add(f"n{number}", 60, "A", "192.0.2.1")
+def _compare(primaries: dict[str, Primary], workload: Workload) -> dict[str, float]:
+    samples: dict[str, list[float]] = {name: [] for name in primaries}
+    for turn in range(workload.rounds):
+        for position, (name, primary) in enumerate(primaries.items()):
+            owners = [f"n{workload.updates}-{turn}-{position}-{number}" for number in range(workload.updates)]
+            samples[name].append(send_updates(primary, owners))
+            if name != STORED:
+                _require_served(primary, owners)
+            time.sleep(PAUSE_S if name in (SERVED, STORED) else 0)
+    return {name: median(values) for name, values in samples.items()}
+
+
+def send_updates(primary: Primary, owners: Sequence[str]) -> float:
+    """Send one update for each name at once, and return the milliseconds until the last response."""
+    wires = []
+    for owner in owners:
+        update = dns.update.UpdateMessage(primary.domain, keyring=primary.key)
+        update.add(owner, 60, "A", "192.0.2.1")
+        wires.append(update.to_wire())
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+        client.settimeout(TIMEOUT_S)
+        client.connect(("127.0.0.1", primary.port))
         started = time.perf_counter()
-        if (
-            dns.query.tcp(update, "127.0.0.1", 60, port).rcode()
-            or not dns.query.udp(query, "127.0.0.1", 60, port).answer
-        ):
-            raise RuntimeError(f"{server} does not serve update {number}")
-        elapsed_ms.append((time.perf_counter() - started) * 1e3)
-        time.sleep(0.05)
-    yield Measurement(f"{server}: update to answer, median", median(elapsed_ms), "ms")
-    yield Measurement(f"{server}: update to answer, p99", percentile(elapsed_ms, 0.99), "ms")
+        for wire in wires:
+            client.send(wire)
+        replies = [client.recv(4096) for _ in wires]
+        elapsed_ms = (time.perf_counter() - started) * 1e3
+    if any(dns.message.from_wire(reply, keyring=False).rcode() for reply in replies):
+        raise RuntimeError(f"the server on port {primary.port} rejected an update")
+    return elapsed_ms
+
+
+def _require_served(primary: Primary, owners: Sequence[str]) -> None:
+    for owner in owners:
+        query = dns.message.make_query(f"{owner}.{primary.domain}", "A")
+        if not dns.query.udp(query, "127.0.0.1", TIMEOUT_S, primary.port).answer:
+            raise RuntimeError(f"the server on port {primary.port} does not serve {owner}")

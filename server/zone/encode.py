@@ -130,20 +130,22 @@ class AnswerEncoder:
         self.body[length_offset : length_offset + 2] = (len(self.body) - length_offset - 2).to_bytes(2, "big")
 
     def _write_name(self, name: bytes) -> None:
-        """Append a name, compressing the longest suffix that is already in the message."""
+        """Append a name, compressing the longest suffix that is already in the message.
+
+        A suffix with capital letters is neither compressed nor pointed to, which keeps its case (RFC 4343 section 4.1).
+        """
         new_suffixes: list[bytes] = []
         while len(name) > 1:
-            key = name.lower()
-            offset = self._offsets.get(key)
+            offset = self._offsets.get(name)
             if offset is not None:
                 self.body += (_POINTER + offset).to_bytes(2, "big")
                 if new_suffixes:
-                    self._record_hops(new_suffixes, self._hops.get(key, 0) + 1)
+                    self._record_hops(new_suffixes, self._hops.get(name, 0) + 1)
                 return
             position = self._start + len(self.body)
-            if position <= _MAX_POINTER_OFFSET:
-                self._offsets[key] = position
-                new_suffixes.append(key)
+            if position <= _MAX_POINTER_OFFSET and name == name.lower():
+                self._offsets[name] = position
+                new_suffixes.append(name)
             label = name[0] + 1
             self.body += name[:label]
             name = name[label:]

@@ -18,7 +18,8 @@ from tests.readme.test_readme import run_bind, run_up
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.conda_tools import PREFIX
 from tools.polling import poll_until
-from tools.process import ROOT, free_port
+from tools.ports import free_port
+from tools.process import ROOT
 
 DHCP, ROUTER, TERRAFORM = (read_page(f"docs/guides/{name}.md") for name in ("dhcp", "dynamic-address", "terraform"))
 DHCP_SETTINGS = json.loads(code_blocks(DHCP, "json")[0])
@@ -38,7 +39,11 @@ def shell(tmp_path_factory: pytest.TempPathFactory, dyndns_port: int) -> Iterato
     pair = KeyPairFiles(folder)
     authority.write(pair, 2, "localhost", "127.0.0.1")
     (folder / "ca.pem").write_bytes(authority.pem)
-    dyndns = (f"--dyndns=127.0.0.1:{dyndns_port}", f"--dyndns-certificate={pair.certificate}", f"--dyndns-key={pair.key}")
+    dyndns = (
+        f"--dyndns=127.0.0.1:{dyndns_port}",
+        f"--dyndns-certificate={pair.certificate}",
+        f"--dyndns-key={pair.key}",
+    )
     with run_up(folder, *dyndns) as (shell, _):
         move_from_bind(shell)
         yield shell
@@ -49,12 +54,16 @@ def move_from_bind(shell: Shell) -> None:
     (folder / FORWARD).write_text(read_page("examples/zonefile/example.org.zone"))
     (folder / REVERSE).write_text("@ 60 SOA ns1.example.org. root 1 7200 900 1209600 60\n@ 60 NS ns1.example.org.\n")
     rules = "allow-update { 127.0.0.1; }; allow-transfer { 127.0.0.1; };"
-    zones = "".join(f'zone "{zone}" {{ type primary; file "{folder / zone}"; {rules} }};' for zone in (FORWARD, REVERSE))
+    zones = "".join(
+        f'zone "{zone}" {{ type primary; file "{folder / zone}"; {rules} }};' for zone in (FORWARD, REVERSE)
+    )
 
     def domain(zone: str) -> dict[str, Any]:
         return {"ddns-domains": [{"name": f"{zone}.", "dns-servers": [{"ip-address": "127.0.0.1", "port": port}]}]}
 
-    ddns = {"DhcpDdns": {"forward-ddns": domain(FORWARD), "reverse-ddns": domain(REVERSE), "dns-server-timeout": 10_000}}
+    ddns = {
+        "DhcpDdns": {"forward-ddns": domain(FORWARD), "reverse-ddns": domain(REVERSE), "dns-server-timeout": 10_000}
+    }
     command = re.findall(r"\$ (dns-api zone import .*)", read_page("docs/tutorials/move-from-bind.md"))[0]
     with run_bind(folder / "bind", port, zones), run_kea(folder / "old-kea", ddns, DHCP_SETTINGS) as kea:
         kea.request_leases({"laptop": "192.0.2.101", "phone": "192.0.2.102"})

@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from tools.polling import poll_until
-from tools.process import ManagedProcess, free_port
+from tools.ports import free_port
+from tools.process import ManagedProcess
 
 _LOOPBACK = socket.inet_aton("127.0.0.1")
 _MAGIC_COOKIE = bytes((99, 130, 83, 99))

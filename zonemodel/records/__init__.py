@@ -187,7 +187,7 @@ class RecordBodies(Model):
         tuple[str, ...] | None,
         pydantic.Field(
             min_length=1,
-            description="Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve. Set by dynamic updates.",
+            description="Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve. Set by dynamic updates.",
         ),
         ATOMIC_LIST,
     ] = None

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from typing import Any, Final
 
 import structlog
@@ -22,6 +23,7 @@ from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
 from controllers.apps.update.message import RejectedError, Request
 from controllers.apps.update.replay import REPLAY_WINDOW_S, ReplayLog
+from controllers.apps.update.shared_call import SharedCall
 from controllers.apps.update.view import SCOPE_INDEX, ZONE_INDEX, Scope, UpdateContext, ZoneView
 from kube.errors import Forbidden, KubeError, NotFound
 from kube.informer import Change, Informer
@@ -58,16 +60,12 @@ class KeyState:
 
     Attributes:
         cached: None if the Secret has not been read or may not be read.
-        confirmed: The result of the read without caches whose number is `confirmed_read`.
     """
 
     buckets: dict[int, TokenBucket] = field(default_factory=dict)
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     cached: Credentials | None = None
-    confirm_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    confirmed: Credentials | None = None
-    confirmed_read: int = 0
-    started_reads: int = 0
+    confirmations: SharedCall[Credentials] = field(default_factory=SharedCall)
     secret_due_at: float = 0.0
     status_due_at: float = 0.0
 
@@ -79,7 +77,7 @@ class _StoredLog:
     log: ReplayLog = field(default_factory=ReplayLog)
     uid: str = ""
     saved_version: int = 0
-    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    saves: SharedCall[None] = field(default_factory=SharedCall)
 
 
 def parse_credentials(key: UpdateKey, stored: Mapping[str, Any]) -> Credentials:
@@ -135,13 +133,15 @@ class KeyStore:
     async def save_replay_log(self, key: UpdateKey) -> None:
         """Store a key's latest signatures in its status. Concurrent callers share one write. Raises KubeError."""
         log, stored = self.replay_log(key), self._logs[key.key]
-        required_version = log.version
-        async with stored.lock:
-            if stored.saved_version < required_version:
-                await asyncio.sleep(0)  # The other callers that are ready to run can then share this write.
-                version = log.version
+
+        async def save() -> None:
+            version = log.version
+            if stored.saved_version < version:
                 await self._write_status(key, {"recentUpdates": [each.dump() for each in log.dump()]})
                 stored.saved_version = version
+
+        if stored.saved_version < log.version:
+            await stored.saves.run(save)
 
     def find(self, key_name: str) -> UpdateKey | None:
         name, _, namespace = key_name.lower().rpartition(".")
@@ -185,15 +185,7 @@ class KeyStore:
 
     async def read_current(self, key: UpdateKey) -> Credentials:
         """Return a key and its Secret from a read that starts after this call. Concurrent callers share one."""
-        state = self.state(key)
-        required_read = state.started_reads + 1
-        async with state.confirm_lock:
-            if state.confirmed is None or state.confirmed_read < required_read:
-                await asyncio.sleep(0)  # The other callers that are ready to run can then share this read.
-                state.started_reads += 1
-                state.confirmed = await self._read_current(key)
-                state.confirmed_read = state.started_reads
-            return state.confirmed
+        return await self.state(key).confirmations.run(partial(self._read_current, key))
 
     async def _read_current(self, key: UpdateKey) -> Credentials:
         try:

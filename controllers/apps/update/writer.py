@@ -153,9 +153,11 @@ class Transaction:
         if old is None:
             stored = await self._client.create(RECORD_SETS, manifest, field_manager=manager)
         else:
+            # An adopted RecordSet may name its Zone without the namespace, and the field is immutable.
+            spec = manifest["spec"] | {"zoneRef": old.spec.zone_ref.dump()}
             patch = {
                 "metadata": self._patch_metadata(old.meta, manifest["metadata"]["annotations"]),
-                "spec": dict.fromkeys(present_body_fields(old.spec)) | manifest["spec"],
+                "spec": dict.fromkeys(present_body_fields(old.spec)) | spec,
             }
             stored = await self._client.patch_merge(
                 RECORD_SETS, patch, namespace=namespace, name=old.meta.name, field_manager=manager

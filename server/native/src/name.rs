@@ -58,11 +58,16 @@ pub fn is_within(name: &[u8], ancestor: &[u8]) -> bool {
 }
 
 pub fn lowercase(name: &[u8]) -> Cow<'_, [u8]> {
-    if name.iter().fold(false, |found, byte| found | byte.is_ascii_uppercase()) {
+    if has_capitals(name) {
         name.to_ascii_lowercase().into()
     } else {
         name.into()
     }
+}
+
+/// Checks every byte without branching, which the compiler can vectorize.
+pub fn has_capitals(name: &[u8]) -> bool {
+    name.iter().fold(false, |found, byte| found | byte.is_ascii_uppercase())
 }
 
 /// Returns the wildcard owner directly below `name`.

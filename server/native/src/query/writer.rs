@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::name::{hash, is_same, is_within, lowercase, suffixes};
+use crate::name::{has_capitals, hash, is_same, is_within, suffixes};
 use crate::record::RecordWriter;
 
 const HEADER_LEN: usize = 12;
@@ -101,17 +101,17 @@ impl RecordWriter for Writer {
         &mut self.body
     }
 
-    /// Writes a name, compressing it case-insensitively.
+    /// Writes a name, compressing the longest known suffix. A suffix with capital letters is neither compressed nor
+    /// pointed to, which keeps its case (RFC 4343 section 4.1).
     fn put_name(&mut self, name: &[u8]) {
-        let lower = lowercase(name);
-        let found =
-            suffixes(&lower).filter(|rest| rest.len() > 1).find_map(|rest| Some((rest.len(), self.find(rest)?)));
+        let lower = suffixes(name).find(|rest| !has_capitals(rest)).unwrap_or(&[0]);
+        let found = suffixes(lower).filter(|rest| rest.len() > 1).find_map(|rest| Some((rest.len(), self.find(rest)?)));
         let (known_len, hops) = found.map_or((1, 0), |(length, (_, hops))| (length, hops + 1));
-        if known_len < name.len() && hops < MAX_POINTER_HOPS {
+        if known_len < lower.len() && hops < MAX_POINTER_HOPS {
             self.buckets.resize(BUCKETS, u16::MAX);
-            self.names.extend_from_slice(&lower);
+            self.names.extend_from_slice(lower);
             let end = HEADER_LEN + self.qname.len() + 4 + self.body.len() + name.len();
-            for new in suffixes(&lower).take_while(|new| new.len() > known_len && end - new.len() <= MAX_POINTER_OFFSET)
+            for new in suffixes(lower).take_while(|new| new.len() > known_len && end - new.len() <= MAX_POINTER_OFFSET)
             {
                 let next =
                     std::mem::replace(&mut self.buckets[hash(new) as usize % BUCKETS], self.targets.len() as u16);

@@ -18,7 +18,7 @@ from dns.rcode import Rcode
 from dns.rdatatype import RdataType
 
 from controllers.api.record_set import RecordSet, RecordSetStatus
-from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, parse_update_key
+from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, UPDATE_KEYS, parse_update_key
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit
 from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.gateway import UpdateGateway
@@ -79,12 +79,13 @@ class Gateway:
         put(self.context.zone_units, unit_of(dynamic(), build.record_set("static", "static")))
         self.use_key("team")
 
-    def use_key(self, namespace: str, *names: str, types: str = "*") -> None:
+    def use_key(self, namespace: str, *names: str, types: str = "*", **fields: Any) -> None:
         spec = {
             "zoneRef": build.ZONE._asdict(),
             "secretRef": {"name": "key"},
             "names": names or ["*"],
             "types": [types],
+            **fields,
         }
         self._stored_key = {"metadata": build.meta(namespace, "key"), "spec": spec}
         self.update_key = parse_update_key(self._stored_key)
@@ -337,3 +338,67 @@ async def test_single_deletion_needs_no_undo_log_and_records_a_new_author(
     await transaction._write(WWW, dry_run=True)
     await transaction.commit(transaction.before)
     assert client.patch_merge.call_count == patches
+
+
+@pytest.mark.parametrize(("marked_name", "is_dynamic"), [("static", True), ("original", False)])
+def test_adoption_mark_does_not_apply_to_a_copy(marked_name: str, is_dynamic: bool) -> None:
+    metadata = {"labels": {DYNAMIC_LABEL: "true"}, "annotations": {ADOPTED_ANNOTATION: marked_name}}
+    assert bool(dynamic_scopes(build.record_set("static", "static", metadata=metadata))) == is_dynamic
+
+
+@pytest.mark.parametrize(
+    ("namespace", "cached", "is_adoptable"),
+    [
+        ("team", build.record_set("static", "static"), True),
+        ("tenant", build.record_set("static", "static"), False),
+        ("team", build.record_set("static", "static", metadata=build.deleting()), False),
+        ("team", build.record_set("static", "recreated"), False),
+    ],
+)
+async def test_only_a_live_record_set_of_the_namespace_is_adoptable(
+    gateway: Gateway, namespace: str, cached: RecordSet, is_adoptable: bool
+) -> None:
+    put(gateway.context.record_sets, cached)
+    view = gateway.view(namespace)
+    assert view.node("static")[RdataType.A].adoptable == is_adoptable
+    assert view.find_adopted({("static", RdataType.A): Content(), WWW: Content()}) == [cached] * is_adoptable
+
+
+async def test_concurrent_updates_share_one_status_write_and_one_confirmation(gateway: Gateway) -> None:
+    client: Any = gateway.context.client
+    await gateway.send(gateway.probe("first"))
+    client.get, client.patch_merge = AsyncMock(side_effect=gateway._get), AsyncMock()
+    await asyncio.gather(*(gateway.send(gateway.probe(f"host{number}")) for number in range(10)))
+    key_reads = [call for call in client.get.call_args_list if call.args[0] == UPDATE_KEYS]
+    assert (client.patch_merge.call_count, len(key_reads)) == (1, 1)
+
+
+async def test_batch_waits_for_arriving_updates_and_separates_those_that_are_answered_early(
+    gateway: Gateway, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("controllers.apps.update.controller.GATHER_S", 60)
+    monkeypatch.setattr(UpdateReconciler, "_process", process := AsyncMock())
+    key, reconciler = gateway.update_key, gateway.reconciler()
+    early = replace(key, spec=key.spec.model_copy(update={"respond_when": "Stored"}))
+    with reconciler.expecting(Scope.of(key)):
+        reconciler.submit(Update(key, [], []))
+        running = asyncio.create_task(reconciler.reconcile(Scope.of(key)))
+        await asyncio.sleep(0)
+        for each in (key, early):
+            reconciler.submit(Update(each, [], []))
+    await running
+    assert [len(call.args[1]) for call in process.call_args_list] == [2, 1]
+
+
+@pytest.mark.parametrize(("respond_when", "publications"), [("Served", 1), ("Stored", 0)])
+async def test_only_updates_that_wait_until_served_are_published_or_rolled_back(
+    gateway: Gateway, respond_when: str, publications: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publish, wait = AsyncMock(), AsyncMock(side_effect=TimeoutError)
+    monkeypatch.setattr(UpdateReconciler, "_store", AsyncMock(return_value={WWW: Content()}))
+    monkeypatch.setattr(UpdateReconciler, "_publish", publish)
+    monkeypatch.setattr(UpdateReconciler, "_wait_for_progress", wait)
+    gateway.use_key("team", respondWhen=respond_when)
+    update = Update(gateway.update_key, [], [])
+    await gateway.reconciler()._process(Scope.of(update.key), [update])
+    assert (update.result.result(), publish.call_count, wait.call_count) == (None, publications, 1 - publications)

@@ -32,7 +32,12 @@ def content(kind: str, data: str, *, read_only: bool = False) -> Content:
 
 
 ZONE: dict[str, dict[int, Content]] = {
-    "@": {RdataType.SOA: content("SOA", SOA, read_only=True), RdataType.NS: content("NS", "ns.", read_only=True)},
+    "@": {
+        RdataType.SOA: content("SOA", SOA, read_only=True),
+        RdataType.NS: replace(content("NS", "ns.", read_only=True), generated=True),
+    },
+    "ns": {RdataType.A: replace(content("A", "192.0.2.53", read_only=True), generated=True)},
+    "old": {RdataType.CNAME: replace(content("CNAME", "a.", read_only=True), adoptable=True)},
     "www": {RdataType.A: content("A", "192.0.2.1")},
     "link": {RdataType.CNAME: content("CNAME", "a.")},
     "static": {RdataType.A: content("A", "192.0.2.1", read_only=True)},
@@ -135,3 +140,40 @@ def test_only_challenges_expire(text: str, lifetime_s: int, expires_at: int) -> 
     key = replace(KEY, spec=KEY.spec.model_copy(update={"challenge_lifetime_seconds": lifetime_s}))
     (changed,) = plan_updates([record(text)], read, key, 1000, lambda _: None).values()
     assert [each.expires_at for each in changed.values.values()] == [expires_at]
+
+
+ADOPTER = replace(KEY, spec=KEY.spec.model_copy(update={"adopt": True}))
+
+
+@pytest.mark.parametrize(
+    ("texts", "with_adopt", "without"),
+    [
+        (["old 60 IN CNAME a."], 0, 0),
+        (["old 60 IN CNAME A."], 1, 0),
+        (["old 90 IN CNAME a."], 1, None),
+        (["old 0 NONE CNAME a."], 1, None),
+        (["static 0 ANY A"], None, None),
+    ],
+)
+def test_adoption(texts: list[str], with_adopt: int | None, without: int | None) -> None:
+    for key, expected in ((ADOPTER, with_adopt), (KEY, without)):
+        if expected is None:
+            with pytest.raises(RejectedError, match="spec.adopt" if "old" in texts[0] else "not managed"):
+                plan_updates(map(record, texts), read, key, 0, print)
+        else:
+            changes = plan_updates(map(record, texts), read, key, 0, print)
+            assert [each.read_only for each in changes.values()] == [False] * expected
+
+
+@pytest.mark.parametrize("added", [["@ 300 IN NS ns.", "ns 300 IN A 192.0.2.53"], []])
+def test_zone_synchronizer_may_rewrite_the_apex_ns_set(added: list[str]) -> None:
+    """DNSControl brackets its changes with a placeholder, and uses its own TTL or declares no name servers at all."""
+    texts = ["@ 3600 IN NS placeholder.", "@ 0 NONE NS ns.", *added, "new 60 IN TXT x", "@ 0 NONE NS placeholder."]
+    changes, ignored = plan(*texts)
+    assert (list(changes), len(ignored)) == ([("new", RdataType.TXT)], max(len(added), 1))
+
+
+@pytest.mark.parametrize("text", ["@ 60 IN NS other.", "ns 0 ANY A", "ns 60 IN A 192.0.2.1"])
+def test_generated_records_cannot_change(text: str) -> None:
+    with pytest.raises(RejectedError, match="ZoneClass"):
+        plan(text)
