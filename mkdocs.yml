@@ -53,6 +53,9 @@ nav:
   - Records:
     - guides/endpoints.md
     - guides/dynamic-updates.md
+    - guides/dhcp.md
+    - guides/dynamic-address.md
+    - guides/terraform.md
     - guides/history.md
     - guides/change-guard.md
     - guides/ownership.md

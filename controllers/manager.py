@@ -95,7 +95,7 @@ UPDATE_LEASE_NAME: Final = "dns-api-update-gateway"
 READ_ERROR_POLL_S: Final = 2.0
 
 
-def build_update_gateway(client: Client, core: CoreInformers) -> UpdateGateway:
+def build_update_gateway(client: Client, core: CoreInformers, namespace: str) -> UpdateGateway:
     """Connect an update gateway to the core rules. Call this before starting the informers."""
     core.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
     context = UpdateContext(
@@ -107,6 +107,7 @@ def build_update_gateway(client: Client, core: CoreInformers) -> UpdateGateway:
         evaluate_grant=evaluate_grants,
         has_grant=has_grant,
         preview=partial(find_rejection, core, ContractCache()),
+        own_namespace=namespace,
     )
     return UpdateGateway(context)
 
@@ -163,7 +164,7 @@ class Manager:
 
     def attach_update_gateway(self) -> UpdateGateway:
         """Create an update gateway that shares the manager's caches. Call this before `run`."""
-        return build_update_gateway(self._client, self._core)
+        return build_update_gateway(self._client, self._core, self._config.namespace)
 
     def _attach_apps(self, config: AppsConfig) -> list[AttachedApp]:
         core, withdrawals = self._core, self._core.withdrawals

@@ -27,6 +27,7 @@ from controllers.api.zone_history import ZONE_HISTORIES
 from controllers.apps.endpoint.conversion_api import AUTH_CONFIG_NAME, AUTH_CONFIG_NAMESPACE, CONFIG_MAPS
 from controllers.apps.registry import SOURCES
 from controllers.apps.shared.context import SourceRegistration
+from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
 from controllers.manager import LEASE_NAME, UPDATE_LEASE_NAME
 from controllers.providers.registration import ProviderRegistration
 from controllers.registry import REGISTRATIONS
@@ -84,6 +85,7 @@ def update_gateway_permissions() -> Iterator[Permission]:
     yield from allow(UPDATE_KEYS, ("patch",), "status")
     yield from allow(LEASES, ("create",), namespace=OWN_NAMESPACE)
     yield from allow(LEASES, ("get", "update"), namespace=OWN_NAMESPACE, name=UPDATE_LEASE_NAME)
+    yield from allow(LEASES, ("get", "patch"), namespace=OWN_NAMESPACE, name=REPLAY_LEASE_NAME)
 
 
 def update_gateway_opt_in_permissions(namespace: str) -> frozenset[Permission]:

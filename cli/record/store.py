@@ -35,6 +35,7 @@ from zonemodel.records.rdata import format_rdata
 
 NEEDS_CONFIRMATION: Final = "NeedsConfirmation"
 
+
 @dataclass(frozen=True, slots=True)
 class Owner:
     """What manages an object. A source reverts edits immediately, so they cannot be forced."""

@@ -12,8 +12,8 @@ import typer
 import uvloop
 
 from cli.flags import parse_address, with_option_groups
-from cli.run.help_sections import sectioned_command
 from cli.run.dyndns_options import DyndnsOptions
+from cli.run.help_sections import sectioned_command
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.manager_options import (
     ProviderFactory,
@@ -22,8 +22,8 @@ from cli.run.manager_options import (
 from cli.run.process import flatten_exceptions, tune_gc
 from cli.run.server import ServerOptions, parse_addresses
 from controllers.apps.registry import AppsConfig
-from controllers.registry import REGISTRATIONS
 from controllers.apps.update.dyndns_server import DyndnsListenError
+from controllers.registry import REGISTRATIONS
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
 from server.process import STARTUP_ERRORS, raise_open_file_limit

@@ -59,17 +59,22 @@ def update_gateway_command(
         )
         tune_gc()
         with suppress(asyncio.CancelledError):
-            uvloop.run(_run(client, elector, address, metrics, dyndns))
+            uvloop.run(_run(client, namespace, elector, address, metrics, dyndns))
     except (KubeError, MetricsListenError, OSError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(1) from error
 
 
 async def _run(
-    client: Client, elector: LeaderElector, address: Address, metrics: Address | None, dyndns: DyndnsConfig | None
+    client: Client,
+    namespace: str,
+    elector: LeaderElector,
+    address: Address,
+    metrics: Address | None,
+    dyndns: DyndnsConfig | None,
 ) -> None:
     core = CoreInformers.from_client(client)
-    gateway = build_update_gateway(client, core)
+    gateway = build_update_gateway(client, core, namespace)
     task = asyncio.current_task()
     assert task is not None
     stopping = asyncio.Event()

@@ -48,7 +48,7 @@ def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
 async def run_gateway(client: Client, server_port: int, port: int) -> AsyncIterator[None]:
     """Run a gateway, and a name server without zones that forwards to it."""
     core = CoreInformers.from_client(client)
-    gateway = build_update_gateway(client, core)
+    gateway = build_update_gateway(client, core, OWNER)
     tasks = [asyncio.create_task(each.run()) for each in core]
     config = ServerConfig(
         (Address("127.0.0.1", server_port),), update_gateway=partial(exchange, Address("127.0.0.1", port))
@@ -246,6 +246,23 @@ def test_replay_changes_nothing_after_the_key_is_recreated(harness: Harness, is_
     assert scenario.served() == [0, 0, 0]
 
 
+def test_replay_from_a_fast_clock_changes_nothing_if_the_key_is_recreated_without_a_gateway(harness: Harness) -> None:
+    scenario = Scenario(harness, "hosted")
+
+    def sign(line: str, ahead_s: int) -> bytes:
+        with mock.patch("time.time", return_value=time.time() + ahead_s):
+            return scenario.updater.build(line).to_wire()
+
+    wire = sign(UPDATE[0], 200)
+    with scenario.gateway():
+        assert scenario.run(scenario.updater.send_wire(wire)) == scenario.send("delete added") == "NOERROR"
+    scenario.run(harness._client.delete(UPDATE_KEYS, **key_of(scenario.update_key)))
+    scenario.run(harness._client.create(UPDATE_KEYS, scenario.update_key))
+    with scenario.gateway():
+        assert scenario.run(scenario.updater.send_wire(wire)) == "BADTIME"
+        assert scenario.run(scenario.updater.send_wire(sign("absent added", 201))) == "NOERROR"
+
+
 def test_update_is_not_evaluated_unless_its_signature_is_stored(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
     with scenario.gateway(), mock.patch.object(KeyStore, "_write_status", side_effect=Unavailable("timeout")):
@@ -255,7 +272,7 @@ def test_update_is_not_evaluated_unless_its_signature_is_stored(harness: Harness
 
 def test_key_explains_that_its_namespace_has_not_opted_in(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
-    with mock.patch.object(KeyStore, "_read_secret", side_effect=Forbidden("denied")), scenario.gateway():
+    with mock.patch.object(KeyStore, "_read_credentials", side_effect=Forbidden("denied")), scenario.gateway():
         assert scenario.run(scenario.updater.send_wire(scenario.updater.build(*INITIAL).to_wire())) == "SERVFAIL"
         for _ in harness.poll(lambda: "the key's status"):
             stored = scenario.run(harness._client.get(UPDATE_KEYS, **key_of(scenario.update_key)))

@@ -53,6 +53,7 @@ class UpdateGateway:
     async def run(self) -> None:
         """Process updates until cancelled."""
         self._keys = KeyStore(self._context)
+        await self._keys.future_signatures.load()
         async with asyncio.TaskGroup() as self._tasks:
             self._tasks.create_task(self._keys.informer.run())
             await self._keys.informer.synced.wait()

@@ -21,6 +21,7 @@ from dns.rcode import Rcode
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, merge_conditions, with_health
 from controllers.api.group import SECRETS
 from controllers.api.update_key import UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
+from controllers.apps.update.future_signatures import FutureSignatures
 from controllers.apps.update.message import RejectedError, Request
 from controllers.apps.update.replay import REPLAY_WINDOW_S, ReplayLog
 from controllers.apps.update.shared_call import SharedCall
@@ -106,6 +107,7 @@ class KeyStore:
         self._logs: defaultdict[ObjectKey, _StoredLog] = defaultdict(_StoredLog)
         self._deleted_at: OrderedDict[ObjectKey, float] = OrderedDict()
         self._started_at = time.time()
+        self.future_signatures = FutureSignatures(context.client, context.own_namespace)
         self.informer = Informer(context.client, UPDATE_KEYS, parse_update_key)
         self.informer.add_index(SCOPE_INDEX, lambda key: (Scope.of(key),))
         self.informer.add_index(ZONE_INDEX, lambda key: (Scope.of(key).zone,))
@@ -124,10 +126,13 @@ class KeyStore:
             stored.log.carry_over()
             stored.log.load(key.status.recent_updates)
             # A key that was deleted before this process started took its status along. Its updates were signed
-            # before this key was created.
+            # before this key was created, or by a client whose clock is ahead.
             created_at = datetime.fromisoformat(key.meta.creation_timestamp).timestamp()
             if created_at < self._started_at + REPLAY_WINDOW_S:
-                stored.log.forget_until(int(created_at) - 1)
+                # A client can use a key in the second of its creation, but only if this process was running by then.
+                was_running = int(self._started_at) <= created_at
+                stored.log.forget_until(int(created_at) - 1 if was_running else int(created_at))
+                stored.log.forget_until(self.future_signatures.inherited.get(key.meta.namespace, 0))
         return stored.log
 
     async def save_replay_log(self, key: UpdateKey) -> None:
@@ -137,7 +142,9 @@ class KeyStore:
         async def save() -> None:
             version = log.version
             if stored.saved_version < version:
-                await self._write_status(key, {"recentUpdates": [each.dump() for each in log.dump()]})
+                updates = log.dump()
+                await self.future_signatures.record(key.meta.namespace, max(each.signed_at for each in updates))
+                await self._write_status(key, {"recentUpdates": [each.dump() for each in updates]})
                 stored.saved_version = version
 
         if stored.saved_version < log.version:

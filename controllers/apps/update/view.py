@@ -50,6 +50,7 @@ class UpdateContext:
     evaluate_grant: Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
     has_grant: Callable[[Zone, Mapping[str, str]], bool]
     preview: Callable[[ObjectKey, Sequence[RecordSet]], tuple[ConditionStatus, str] | None]
+    own_namespace: str
 
 
 class Scope(NamedTuple):

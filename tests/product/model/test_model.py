@@ -112,6 +112,8 @@ def test_settings_undelete_move_and_restore() -> None:
         ):
             step()
             steps.check_everything()
+
+
 def test_updates_adopt_records_and_keep_their_case() -> None:
     with closing(Script(tolerated=frozenset(Fault))) as steps:
         steps.create_zone({HOME: ADDRESS})

@@ -66,7 +66,7 @@ class Gateway:
         caches: list[Any] = [Indexer() for _ in range(4)]
         client = AsyncMock(get=self._get)
         self.context = UpdateContext(
-            client, caches[0], caches[1], caches[2], caches[3], evaluate_grants, has_grant, Mock()
+            client, caches[0], caches[1], caches[2], caches[3], evaluate_grants, has_grant, Mock(), "system"
         )
         self.gateway = UpdateGateway(self.context)
         self.gateway._keys, self.gateway._tasks = KeyStore(self.context), tasks
