@@ -573,8 +573,8 @@ spec:
                         type: string
                     spelling:
                       type: array
-                      description: Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net.
-                        or 10 MX.Example.net. Dynamic updates set this field.
+                      description: Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve.
+                        Set by dynamic updates.
                       minItems: 1
                       x-kubernetes-list-type: atomic
                       items:
@@ -1006,8 +1006,8 @@ spec:
                             type: string
                         spelling:
                           type: array
-                          description: Records of a CNAME, MX or NS body that are served with capital letters, such as Web.Example.net.
-                            or 10 MX.Example.net. Dynamic updates set this field.
+                          description: Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve.
+                            Set by dynamic updates.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:

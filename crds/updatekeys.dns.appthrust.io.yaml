@@ -115,8 +115,8 @@ spec:
                 maximum: 2147483647
               adopt:
                 type: boolean
-                description: Whether an update can take over an existing RecordSet of this namespace. Those that a source
-                  or a GitOps tool manages stay protected.
+                description: Whether updates can take over RecordSets of this namespace, except those of a source or a GitOps
+                  tool.
                 default: false
               respondWhen:
                 type: string

@@ -576,7 +576,7 @@ spec:
                         type: string
                     spelling:
                       type: array
-                      description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve.
+                      description: Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve.
                         Set by dynamic updates.
                       minItems: 1
                       x-kubernetes-list-type: atomic
@@ -1009,8 +1009,8 @@ spec:
                             type: string
                         spelling:
                           type: array
-                          description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters
-                            to serve. Set by dynamic updates.
+                          description: Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve.
+                            Set by dynamic updates.
                           minItems: 1
                           x-kubernetes-list-type: atomic
                           items:

@@ -564,7 +564,7 @@ spec:
                         type: string
                     spelling:
                       type: array
-                      description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve.
+                      description: Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve.
                         Set by dynamic updates.
                       minItems: 1
                       x-kubernetes-list-type: atomic

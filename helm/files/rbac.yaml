@@ -608,6 +608,15 @@ updateGateway:
     verbs:
     - get
     - update
+  - apiGroups:
+    - coordination.k8s.io
+    resources:
+    - leases
+    resourceNames:
+    - dns-api-update-replay
+    verbs:
+    - get
+    - patch
 updateGatewayOptIn:
 - apiGroups:
   - ''

@@ -317,8 +317,8 @@ spec:
                   type: string
               spelling:
                 type: array
-                description: Records of the CNAME, MX or NS body, in zone file syntax, with the capital letters to serve.
-                  Set by dynamic updates.
+                description: Records of the CNAME, MX or NS body, in zone file syntax, with capital letters to serve. Set
+                  by dynamic updates.
                 x-kubernetes-list-type: atomic
                 items:
                   type: string

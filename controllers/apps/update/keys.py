@@ -132,7 +132,7 @@ class KeyStore:
                 # A client can use a key in the second of its creation, but only if this process was running by then.
                 was_running = int(self._started_at) <= created_at
                 stored.log.forget_until(int(created_at) - 1 if was_running else int(created_at))
-                stored.log.forget_until(self.future_signatures.inherited.get(key.meta.namespace, 0))
+                stored.log.forget_until(self.future_signatures.find_inherited(key.key))
         return stored.log
 
     async def save_replay_log(self, key: UpdateKey) -> None:
@@ -143,7 +143,7 @@ class KeyStore:
             version = log.version
             if stored.saved_version < version:
                 updates = log.dump()
-                await self.future_signatures.record(key.meta.namespace, max(each.signed_at for each in updates))
+                await self.future_signatures.record(key.key, max(each.signed_at for each in updates))
                 await self._write_status(key, {"recentUpdates": [each.dump() for each in updates]})
                 stored.saved_version = version
 
