@@ -14,9 +14,10 @@ from unittest import mock
 import dns.message
 import pytest
 
-from controllers.api.group import RECORD_SETS, ZONE_CLASSES
+from controllers.api.group import LEASES, RECORD_SETS, ZONE_CLASSES
 from controllers.api.update_key import UNDO_ANNOTATION, UPDATE_KEYS
 from controllers.apps.update.controller import UpdateReconciler
+from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
 from controllers.apps.update.keys import KeyStore
 from controllers.apps.update.listener import listen
 from controllers.apps.update.writer import Transaction
@@ -261,6 +262,7 @@ def test_replay_from_a_fast_clock_changes_nothing_if_the_key_is_recreated_withou
     with scenario.gateway():
         assert scenario.run(scenario.updater.send_wire(wire)) == "BADTIME"
         assert scenario.run(scenario.updater.send_wire(sign("absent added", 201))) == "NOERROR"
+    scenario.run(harness._client.delete(LEASES, namespace=OWNER, name=REPLAY_LEASE_NAME))  # Other tests share it.
 
 
 def test_update_is_not_evaluated_unless_its_signature_is_stored(harness: Harness) -> None:
