@@ -87,13 +87,16 @@ def _select_used_annotations(annotations: Mapping[str, str]) -> Mapping[str, str
     return {name: value for name, value in annotations.items() if _USED_ANNOTATION.match(name)}
 
 
-def find_oversized_metadata(metadata: Mapping[str, Any]) -> str | None:
-    """Describe the first field of `metadata` that has more than MAX_METADATA_ENTRIES entries, or return None."""
+def find_oversized_metadata(metadata: Mapping[str, Any], *, all_annotations: bool = False) -> str | None:
+    """Describe the first field of `metadata` that has more than MAX_METADATA_ENTRIES entries, or return None.
+
+    Only the annotations that dns-api reads count, unless `all_annotations` is set.
+    """
     for name in ("labels", "annotations", "finalizers", "ownerReferences"):
         entries = metadata.get(name)
         if not isinstance(entries, (dict, list)) or len(entries) <= MAX_METADATA_ENTRIES:
             continue
-        if isinstance(entries, dict) and name == "annotations":
+        if isinstance(entries, dict) and name == "annotations" and not all_annotations:
             entries = _select_used_annotations(entries)
         if len(entries) > MAX_METADATA_ENTRIES:
             return f"metadata.{name}: must have at most {MAX_METADATA_ENTRIES} entries, got {len(entries)}"

@@ -12,6 +12,7 @@ from enum import StrEnum
 from functools import partial
 from typing import Any, Final, Protocol
 
+import orjson
 import structlog
 
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
@@ -51,6 +52,7 @@ from zonemodel.field import Field, FieldError
 API_VERSION: Final = "admission.k8s.io/v1"
 KIND: Final = "AdmissionReview"
 MAX_REPORTED_ERRORS: Final = 200
+MAX_TRACKED_FIELDS: Final = 4096
 
 
 class Operation(StrEnum):
@@ -376,7 +378,7 @@ async def _handle_review(
 ) -> dict[str, Any]:
     """Call `respond` and turn a failed lookup into a retryable denial."""
     request = parse_request(review)
-    if problem := _find_unreadable(request):
+    if problem := _find_excess(request):
         message = f"{request.kind} {request.name} cannot be stored: {problem}."
         details = {"name": request.name, "group": request.group, "kind": request.kind}
         return _build_denial(request.uid, 422, "Invalid", message, details)
@@ -389,25 +391,35 @@ async def _handle_review(
         )
 
 
-def _find_unreadable(request: AdmissionRequest) -> str | None:
-    """Return why the controllers could not read the written object, or None if they can.
+def _find_excess(request: AdmissionRequest) -> str | None:
+    """Return why the written object is too much for the controllers to read or write, or None if it is not.
 
     An object that is already stored in that state stays writable, so that it can be repaired and finalized.
     """
     if request.new is None:
         return None
-    problem = _describe_unreadable(request.new)
+    problem = _describe_excess(request.kind, request.new)
     if problem is None:
         return None
-    was_unreadable = request.old is not None and _describe_unreadable(request.old) is not None
-    return None if was_unreadable and _is_unchanged("spec", request) else problem
+    was_excessive = request.old is not None and _describe_excess(request.kind, request.old) is not None
+    return None if was_excessive and _is_unchanged("spec", request) else problem
 
 
-def _describe_unreadable(obj: Mapping[str, Any]) -> str | None:
+def _describe_excess(kind: str, obj: Mapping[str, Any]) -> str | None:
     if not is_readable(obj):
         return UNREADABLE_REASON
     metadata = obj.get("metadata")
-    return find_oversized_metadata(metadata) if isinstance(metadata, Mapping) else None
+    if not isinstance(metadata, Mapping):
+        return None
+    if problem := find_oversized_metadata(metadata, all_annotations=True):
+        return problem
+    if kind != RECORD_SETS.kind:
+        return None
+    # The API server merges these at every write. A shared zone waits for the writes of each tenant's finalizers and status.
+    tracked_fields = orjson.dumps(metadata.get("managedFields")).count(b'":{')
+    if tracked_fields > MAX_TRACKED_FIELDS:
+        return f"metadata.managedFields: must list at most {MAX_TRACKED_FIELDS} fields, got {tracked_fields}"
+    return None
 
 
 def _extension_hooks(kinds: Iterable[ExtensionKind]) -> Iterator[AdmissionHook]:

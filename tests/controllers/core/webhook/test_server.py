@@ -14,7 +14,7 @@ import orjson
 import pytest
 
 from controllers.api.group import ZONES
-from controllers.core.webhook.handler import AdmissionHandlers, AdmissionHook, Operation, allow
+from controllers.core.webhook.handler import MAX_TRACKED_FIELDS, AdmissionHandlers, AdmissionHook, Operation, allow
 from controllers.core.webhook.server import (
     MAX_OBJECT_VALUES,
     CertificateError,
@@ -23,7 +23,7 @@ from controllers.core.webhook.server import (
     WebhookServer,
 )
 from kube.fairness import FairScheduler
-from tests.controllers.core.webhook.build import FakeReader, Manifest, zone
+from tests.controllers.core.webhook.build import FakeReader, Manifest, record_set, zone
 from tests.controllers.core.webhook.test_handler import review
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
@@ -325,6 +325,7 @@ def deeply_nested(review_json: Manifest) -> bytes:
 UNREADABLE = {
     "nested": {"metadata.managedFields": [{"fieldsV1": "DEEP"}]},
     "labels": {"metadata.labels": dict.fromkeys(map(str, range(600)), "")},
+    "annotations of other tools": {"metadata.annotations": dict.fromkeys(map(str, range(600)), "")},
 }
 
 
@@ -344,6 +345,23 @@ async def test_unreadable_object_is_denied_but_can_be_finalized(
         assert not await allowed(zone({**fields, "spec.allowedRecordSets": []}), unreadable)
         assert await allowed(unreadable, unreadable)
         assert await allowed(zone(), unreadable)
+
+
+@pytest.mark.parametrize(("fields", "is_denied"), [(MAX_TRACKED_FIELDS - 1, False), (MAX_TRACKED_FIELDS, True)])
+async def test_record_set_that_is_expensive_to_write_is_denied(
+    pair: KeyPairFiles, client: aiohttp.ClientSession, fields: int, is_denied: bool
+) -> None:
+    managed = {"metadata.managedFields": [{"fieldsV1": {f"f:{number}": {} for number in range(fields)}}]}
+
+    async def message(plural: str, obj: Manifest) -> str:
+        answer = await client.post(
+            url(listening, ZONES_PATH.replace("zones", plural)), json=review(plural, "CREATE", obj)
+        )
+        return str((await answer.json())["response"].get("status"))
+
+    async with server(pair) as listening:
+        assert ("managedFields" in await message("recordsets", record_set("A", managed))) is is_denied
+        assert "managedFields" not in await message("zones", zone(managed))
 
 
 async def test_flood_from_one_namespace_does_not_delay_another_user(
