@@ -47,6 +47,7 @@ nav:
   - Providers:
     - guides/hosted.md
     - guides/dnssec.md
+    - guides/routing.md
     - guides/route53.md
     - guides/cloudflare.md
     - guides/external.md

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, closing, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final, TypeVar
 
@@ -40,6 +40,7 @@ from controllers.core.zoneunit.inputs import ZONE_INDEX, CoreInformers, zone_key
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics
 from controllers.providers.registration import EnabledProvider, ProviderContext
 from controllers.providers.shared.context import SharedInformers
+from controllers.providers.shared.health.monitor import HealthConfig, HealthMonitor
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EventRecorder
 from kube.client import Client
@@ -126,6 +127,7 @@ class ManagerConfig:
     apps: AppsConfig | None = None
     lease_duration_s: float = 15.0
     record_history: bool = False
+    health: HealthConfig = field(default_factory=HealthConfig)
 
 
 class Manager:
@@ -138,7 +140,8 @@ class Manager:
         self._recorder = EventRecorder(client, "dns-api", instance=config.identity)
         shared = SharedInformers(self._core.providers, self._core.zone_classes, self._core.zone_units)
         shared.register_indexes()
-        context = ProviderContext(client, shared, self._recorder)
+        self._health = HealthMonitor(config.health)
+        context = ProviderContext(client, shared, self._recorder, health=self._health)
         self._providers = [provider.attach(context) for provider in config.providers]
         self._apps = self._attach_apps(config.apps) if config.apps is not None else []
         self.conversion_apis = tuple(
@@ -265,7 +268,12 @@ class Manager:
         with closing(reconciler), closing(waivers), closing(UnprogrammedMetrics()) as unprogrammed:
             unprogrammed.watch(self._core)
             async with AsyncExitStack() as stack:
-                controllers: list[Controller[Any]] = [reconciler.controller, waivers.controller]
+                controllers: list[Controller[Any]] = [
+                    reconciler.controller,
+                    waivers.controller,
+                    self._health.controller,
+                ]
+                stack.callback(self._health.clear)
                 conversions = [reconciler.conversions]
                 for provider in self._providers:
                     running = await stack.enter_async_context(provider.lead())

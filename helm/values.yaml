@@ -331,6 +331,16 @@ networkPolicy:
     extraEgressPorts: []
     extraEgress: []
 
+# Health checks of record values, which the manager runs for RecordSets that have options.routing.healthCheck.
+healthChecks:
+  # CIDRs that checks may connect to, or the word public. Empty disables checks. Every namespace that can publish a record
+  # can probe these networks, and the NetworkPolicy opens all their TCP ports to the manager.
+  networks: []
+  # Maximum number of distinct targets per namespace.
+  limit: 100
+  # Resolvers for CNAME targets, as IP[:PORT]. Empty selects the cluster's resolvers.
+  resolvers: []
+
 # OpenTelemetry tracing for the manager.
 tracing:
   # OTLP/HTTP collector URL, such as http://collector:4318/v1/traces. Empty disables tracing. The NetworkPolicy allows its port.

@@ -7,7 +7,7 @@ sets.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
@@ -149,6 +149,16 @@ SIGNER_TYPES: Final = {
 """The types that DNSSEC signing generates."""
 
 
+class Variant(Model):
+    """One of the alternative answers for a weighted record set."""
+
+    weight: Annotated[int, Field(ge=1, le=65535, description="Share of the answers, relative to the other variants.")]
+    values: Annotated[tuple[str, ...], Field(min_length=1, description="Addresses, or one CNAME target."), ATOMIC_LIST]
+    signatures: Annotated[
+        tuple[str, ...] | None, Field(description="RRSIG records of these values as base64 RDATA."), ATOMIC_LIST
+    ] = None
+
+
 class HostedRecordSet(RecordBodies):
     """A record set in a hosted zone."""
 
@@ -165,6 +175,19 @@ class HostedRecordSet(RecordBodies):
         Field(description="Generated DNSSEC records as base64 RDATA, instead of a body."),
         ATOMIC_LIST,
     ] = None
+    variants: Annotated[
+        tuple[Variant, ...] | None,
+        Field(description="Answers of which each query gets one. Zone transfers and ANY queries get the body instead."),
+        ATOMIC_LIST,
+    ] = None
+
+    def with_signatures(self, signatures: Iterable[tuple[str, ...] | None]) -> HostedRecordSet:
+        """Return a copy in which each variant has the corresponding signatures."""
+        if self.variants is None:
+            return self
+        pairs = zip(self.variants, signatures, strict=False)
+        variants = tuple(variant.model_copy(update={"signatures": each}) for variant, each in pairs)
+        return self.model_copy(update={"variants": variants})
 
 
 RecordSets = Annotated[

@@ -29,6 +29,15 @@ class RRset:
 
 
 @dataclass(frozen=True, slots=True)
+class RRsetVariant:
+    """One of the answers that stand in for a weighted RRset, with the RDATA of its own RRSIG records."""
+
+    weight: int
+    rrset: RRset
+    signatures: tuple[bytes, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class ZoneData:
     """A complete zone with a lowercase `origin`, unordered RRsets and exactly one SOA record.
 

@@ -14,7 +14,7 @@ from zonemodel.hosted_zone import SIGNER_TYPES, SOA, HostedRecordSet, HostedZone
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, relative_to, to_wire
 from zonemodel.records import RecordType, body_field, encode_bodies, present_body_fields
-from zonemodel.rrset import RRset
+from zonemodel.rrset import RRset, RRsetVariant
 
 MAX_INLINE_BYTES: Final = 16 * 1024
 PAGE_TARGET_BYTES: Final = 8 * 1024
@@ -160,6 +160,24 @@ def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
         found = ", ".join(present) or "none"
         raise ValueError(f"{record_set.name} {record_set.type} must set only the field {field}, got {found}")
     return RRset(owner, record_set.type.code, record_set.ttl, encode_bodies(record_set))
+
+
+def to_variants(record_set: HostedRecordSet, domain: Fqdn) -> list[RRsetVariant]:
+    """Convert the variants of a record set to wire format. Raises ValueError if one is invalid."""
+    kind, owner = record_set.type, to_wire(owner_fqdn(OwnerName(record_set.name), domain))
+    variants = []
+    for variant in record_set.variants or ():
+        is_address = kind in (RecordType.A, RecordType.AAAA)
+        if not is_address and (kind is not RecordType.CNAME or len(variant.values) > 1):
+            raise ValueError(f"each variant of {record_set.name} {kind} must have addresses or one CNAME target")
+        rrset = RRset(owner, kind.code, record_set.ttl, encode_values(kind, variant.values))
+        variants.append(RRsetVariant(variant.weight, rrset, decode_wire(rdtype.RRSIG, variant.signatures or ())))
+    return variants
+
+
+def encode_values(record_type: RecordType, values: Iterable[str]) -> tuple[bytes, ...]:
+    """Return the rdata of a variant's values in canonical order. Raises ValueError."""
+    return tuple(sorted({record_type.model.to_rdata(value) for value in values}))
 
 
 def decode_wire(code: int, texts: Iterable[str]) -> tuple[bytes, ...]:

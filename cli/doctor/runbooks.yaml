@@ -15,6 +15,9 @@ AccessTokenUnavailable:
 AccountMismatch:
   meaning: The AWS credentials belong to a different account than `spec.accountID`.
   action: Correct `spec.accountID` or the assumed role. No changes were made in the other account.
+AllUnhealthy:
+  meaning: Every value of the RecordSet fails its health check, so all primaries are served.
+  action: Check the servers. If they are up, check the port, path and host of the check, and that the manager can reach them.
 AssumeRoleFailed:
   meaning: AWS STS denied the AssumeRole request.
   action: Check the external ID and the trust policy of the role named in the message.
@@ -32,6 +35,9 @@ DNSProbeFailed:
   meaning: The zone's name servers were not found, one of them did not answer, or this RecordWithdrawal has not been probed yet.
   action: Query the server named in the message with `dig @SERVER NAME`. Do not release the address yet. Create a RecordWithdrawalWaiver
     only after verifying the withdrawal manually.
+Degraded:
+  meaning: Some values of the RecordSet fail their health check. The healthy primaries are served.
+  action: Repair the servers named in the message. They return to the answers without an edit.
 DeniedByPolicy:
   meaning: A ZoneClass or platform policy denies the object, or the Zone overlaps another namespace's Zone or records.
   action: Contact the owner of the policy named in the message. Retrying does not help.
@@ -62,6 +68,19 @@ ExternalResourceMismatch:
 ExternalResourceNotFound:
   meaning: The zone or records to adopt do not exist at the provider, or a hosted zone's DNSSEC keys are unavailable.
   action: Check the ID in `spec.adoption` and the identity's account. For DNSSEC, see [Recover from a lost key](guides/dnssec.md#recover-from-a-lost-key).
+FailedOver:
+  meaning: All primaries of the RecordSet fail their health check, and its backup is served.
+  action: Repair the servers named in the message. The answers switch back without an edit.
+HealthCheckDenied:
+  meaning: The manager may not check some values of the RecordSet, so it serves them as if they were healthy.
+  action: Ask the operator to add their network to `--health-check-networks` (`healthChecks.networks` in the chart), or to raise
+    `--health-check-limit`.
+HealthCheckPending:
+  meaning: A value of the RecordSet has no health check result yet. It is served meanwhile.
+  action: Wait for one interval, or for three if the check fails. If the reason stays, check that the manager is running.
+Healthy:
+  meaning: Every value of the RecordSet passes its health check.
+  action: None.
 HostnamesNotResolved:
   meaning: Several of the endpoint's hostnames failed for different reasons.
   action: Read `status.hostnames[].conditions` in `kubectl get endpointrecordset NAME -o yaml`.

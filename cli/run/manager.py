@@ -30,6 +30,7 @@ from controllers.core.webhook.server import (
     WebhookConfig,
 )
 from controllers.manager import Manager, ManagerConfig
+from controllers.providers.shared.health.monitor import HealthConfig
 from controllers.runtime.metrics import MetricsListenError, MetricsServer
 from controllers.runtime.tracing import MissingTracingError, start_otlp_export
 from kube.client import Client
@@ -103,6 +104,7 @@ def register(app: typer.Typer) -> None:
 def manager_command(
     providers: ProviderFactory,
     apps: AppsConfig,
+    health: HealthConfig,
     kubeconfig: Annotated[Path | None, typer.Option(help="Path to the kubeconfig file.")] = None,
     namespace: Namespace = "dns-api-system",
     identity: Identity = None,
@@ -123,6 +125,7 @@ def manager_command(
         providers=providers(namespace),
         webhook=_build_webhook_config(webhook_listen, webhook_cert_dir, drain_delay),
         apps=apps,
+        health=health,
         lease_duration_s=lease_duration_seconds,
         record_history=True,
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from operator import getitem
 from typing import Annotated, Any, Final
 
@@ -15,6 +16,7 @@ from controllers.apps.registry import DEFAULT_SOURCES, SOURCES, AppsConfig
 from controllers.apps.shared.deletion_delay import DELETION_DELAY_S
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.shared.hostnames import split_list
+from controllers.probe.address import Address, parse_server
 from controllers.providers.registration import (
     EnabledProvider,
     FlagError,
@@ -24,6 +26,8 @@ from controllers.providers.registration import (
     ProviderRegistration,
 )
 from controllers.providers.shared.api import ProviderBinding
+from controllers.providers.shared.health.monitor import DEFAULT_NAMESPACE_LIMIT, HealthConfig
+from controllers.providers.shared.health.networks import AllowedNetworks
 from controllers.registry import REGISTRATIONS
 
 CONVERSION: Final = "endpoint_conversion_enabled"
@@ -51,10 +55,11 @@ def _with_options(
     own = inspect.signature(command, eval_str=True).parameters
     options = [option for each in REGISTRATIONS for option in build_options(each)]
     options += _app_options(sources)
+    options += _health_options()
     others = [
         each.replace(kind=inspect.Parameter.KEYWORD_ONLY)
         for name, each in own.items()
-        if name not in {"providers", "apps"}
+        if name not in {"providers", "apps", "health"}
     ]
 
     @functools.wraps(command)
@@ -62,6 +67,8 @@ def _with_options(
         values = {each.name: kwargs.pop(each.name) for each in options}
         if "apps" in own:
             kwargs["apps"] = _build_apps_config(values)
+        if "health" in own:
+            kwargs["health"] = _build_health_config(values)
         command(**kwargs, providers=functools.partial(_enable_providers, values))
 
     parameters = [*others, *options]
@@ -190,4 +197,45 @@ def _build_apps_config(values: Mapping[str, Any]) -> AppsConfig:
             ignore_ingress_tls=values["ignore_ingress_tls_spec"],
         ),
         deletion_delay_s=values["endpoint_deletion_delay"],
+    )
+
+
+def _list_option(name: str, metavar: str, text: str) -> inspect.Parameter:
+    option = typer.Option(_flag(name), envvar=name.upper(), metavar=metavar, help=text)
+    return _parameter(name, None, option).replace(annotation=Annotated[list[str] | None, option])
+
+
+def _health_options() -> Iterator[inspect.Parameter]:
+    text = (
+        "Networks that health checks may connect to, or the word public. Comma-separated or repeated. "
+        "Loopback and link-local networks must be listed themselves. Default: none, which disables checks."
+    )
+    yield _list_option("health_check_networks", "CIDR", text)
+    text = "Resolvers for the CNAME targets that health checks connect to. Default: the system resolvers."
+    yield _list_option("health_check_resolvers", "IP[:PORT]", text)
+    yield _option(
+        "health_check_limit", DEFAULT_NAMESPACE_LIMIT, "Maximum number of health check targets per namespace."
+    )
+
+
+def _build_health_config(values: Mapping[str, Any]) -> HealthConfig:
+    def entries(name: str) -> list[str]:
+        return [entry for each in values[name] or () for entry in split_list(each)]
+
+    try:
+        allowed = AllowedNetworks.parse(entries("health_check_networks"))
+    except ValueError as error:
+        raise typer.BadParameter(str(error), param_hint="--health-check-networks") from error
+    if values["health_check_limit"] < 1:
+        raise typer.BadParameter("must be at least 1", param_hint="--health-check-limit")
+    resolvers = tuple(map(_parse_resolver, entries("health_check_resolvers")))
+    return HealthConfig(allowed, values["health_check_limit"], resolvers)
+
+
+def _parse_resolver(text: str) -> Address:
+    with suppress(ValueError):
+        if isinstance(server := parse_server(text), Address):
+            return server
+    raise typer.BadParameter(
+        f'"{text}" must be an IP address with an optional port', param_hint="--health-check-resolvers"
     )

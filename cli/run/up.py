@@ -23,6 +23,7 @@ from cli.run.process import flatten_exceptions, tune_gc
 from cli.run.server import ServerOptions, parse_addresses
 from controllers.apps.registry import AppsConfig
 from controllers.apps.update.dyndns_server import DyndnsListenError
+from controllers.providers.shared.health.monitor import HealthConfig
 from controllers.registry import REGISTRATIONS
 from kube.errors import KubeError
 from server.listening.sockets import ListenError as DnsListenError
@@ -83,6 +84,7 @@ def register(app: typer.Typer) -> None:
 def up_command(
     providers: ProviderFactory,
     apps: AppsConfig,
+    health: HealthConfig,
     server_options: ServerOptions,
     dyndns_options: DyndnsOptions,
     manifests: Annotated[
@@ -143,6 +145,7 @@ def up_command(
         prune=prune,
         providers=providers(SYSTEM_NAMESPACE),
         apps=apps,
+        health=health,
     )
     configure_logging(log_format=log_format, level=log_level)
     tune_gc()

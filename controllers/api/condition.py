@@ -37,6 +37,12 @@ class ConditionType(StrEnum):
     PROGRAMMED = "Programmed"
 
 
+class AdvisoryType(StrEnum):
+    """Condition types that describe the servers behind a record. They never make an object Stalled or Reconciling."""
+
+    HEALTHY = "Healthy"
+
+
 class Condition(Model):
     """One aspect of the current state of an object, in the format of `metav1.Condition`."""
 
@@ -160,6 +166,12 @@ class Reason(StrEnum):
     PROVIDER_IDENTITY_NOT_READY = "ProviderIdentityNotReady"
     PROVIDER_INVALID_REQUEST = "ProviderInvalidRequest"
     PROVIDER_UNAVAILABLE = "ProviderUnavailable"
+    HEALTHY = "Healthy"
+    DEGRADED = "Degraded"
+    FAILED_OVER = "FailedOver"
+    ALL_UNHEALTHY = "AllUnhealthy"
+    HEALTH_CHECK_PENDING = "HealthCheckPending"
+    HEALTH_CHECK_DENIED = "HealthCheckDenied"
 
 
 _A, _P = ConditionType.ACCEPTED, ConditionType.PROGRAMMED
@@ -257,6 +269,13 @@ RECORD_SET_REASONS: Final = {
     (_P, _U): _PROGRAMMED_UNKNOWN | {R.PROVIDER_CHANGE_DEFERRED},
 }
 
+HEALTHY_REASONS: Final = {
+    (AdvisoryType.HEALTHY, _T): frozenset({R.HEALTHY}),
+    (AdvisoryType.HEALTHY, _F): frozenset({R.DEGRADED, R.FAILED_OVER, R.ALL_UNHEALTHY}),
+    (AdvisoryType.HEALTHY, _U): frozenset({R.HEALTH_CHECK_PENDING, R.HEALTH_CHECK_DENIED}),
+}
+"""The additional condition of a RecordSet that has a health check."""
+
 
 @dataclass(frozen=True, slots=True)
 class ConditionResult:
@@ -325,9 +344,8 @@ def with_health(
     The result changes only when its inputs do, so it needs no status write of its own. `before` is the stored list.
     """
     primary = without_health(conditions)
-    unmet = [
-        each for each in (*primary, *dependencies) if each.status is not _T or each.observed_generation != generation
-    ]
+    required = [each for each in (*primary, *dependencies) if each.type != AdvisoryType.HEALTHY]
+    unmet = [each for each in required if each.status is not _T or each.observed_generation != generation]
     if not unmet:
         return primary
     current = [each for each in unmet if each.observed_generation == generation]
@@ -345,7 +363,7 @@ def with_health(
     return *primary, health
 
 
-def build_condition(kind: ConditionType, result: ConditionResult, generation: int) -> Condition:
+def build_condition(kind: ConditionType | AdvisoryType, result: ConditionResult, generation: int) -> Condition:
     """Build a condition without a transition time, which `merge_conditions` sets."""
     return Condition(
         type=kind,

@@ -19,6 +19,8 @@ from controllers.core.providercontract.conversion_queue import ConversionQueue, 
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext, SharedInformers
+from controllers.providers.shared.health.monitor import HealthMonitor
+from controllers.providers.shared.health.tracker import ProviderHealth
 from controllers.runtime.controller import Channel, Controller
 from controllers.runtime.rbac import Permission
 from controllers.runtime.recorder import EventRecorder
@@ -40,6 +42,7 @@ class ProviderContext:
     recorder: EventRecorder
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = time.monotonic
+    health: HealthMonitor = field(default_factory=HealthMonitor)
 
     def for_controllers(self, binding: ProviderBinding, converter: Converter | None = None) -> ControllerContext:
         """Create the context for one leadership term. `converter` calls the Provider's conversion webhook."""
@@ -48,7 +51,14 @@ class ProviderContext:
             ConversionQueue(converter or ConversionClient(), converted.publish), binding.provider
         )
         return ControllerContext(
-            self.informers, self.recorder, binding, classes, converted, self.wall_clock, self.clock
+            self.informers,
+            self.recorder,
+            binding,
+            classes,
+            converted,
+            self.wall_clock,
+            self.clock,
+            ProviderHealth(self.health),
         )
 
 

@@ -118,6 +118,12 @@ SERVED_ZONE_INVALID: Final = Gauge(
     "Whether a name server's answers for a hosted zone are wrong or fail validation.",
     ("zone",),
 )
+HEALTH_CHECKS: Final = Counter("dns_api_health_checks", "Total number of health checks, by result.", ("result",))
+UNHEALTHY_RECORD_SETS: Final = Gauge(
+    "dns_api_record_set_unhealthy",
+    "Present while a RecordSet has a value that fails its health check.",
+    ("record_set",),
+)
 
 SUCCESS_CODE: Final = "ok"
 

@@ -33,6 +33,7 @@ from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
 from server.zone.lookup import SERVICE_TARGET_OFFSETS, resolve
 from server.zone.version import Zone
+from server.zone.weights import Choices
 from zonemodel import rdtype
 from zonemodel.rrset import RRset
 
@@ -154,11 +155,21 @@ class Responder:
         return self._build_reply(query, question, answer)
 
     def compute_answer(
-        self, question: Question, zone: Zone, transport: Transport, dnssec_ok: bool, max_octets: int
+        self,
+        question: Question,
+        zone: Zone,
+        transport: Transport,
+        dnssec_ok: bool,
+        max_octets: int,
+        choices: Choices | None = None,
     ) -> Answer:
         """Compute the answer, stopping early once it exceeds `max_octets`."""
         index, find = zone.index, self._catalog.find
-        reply = resolve(index, question.name, question.qtype, lambda *target: find(*target) != index.origin, max_octets)
+        if choices is None and zone.weights:
+            choices = Choices(zone.weights)
+        reply = resolve(
+            index, question.name, question.qtype, lambda *target: find(*target) != index.origin, max_octets, choices
+        )
         if question.qtype == rdtype.ANY and reply.final_rrsets and not transport:
             chosen = min(reply.final_rrsets.values(), key=_any_sort_key)  # One RRset is enough (RFC 8482 section 4.1).
             reply.answer = [rrset for rrset in reply.answer if rrset.rdtype == chosen.rdtype]

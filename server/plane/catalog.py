@@ -6,10 +6,11 @@ import os
 from collections.abc import Callable, Iterable, Sequence
 from operator import add
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import structlog
 
+from server import _native
 from server._native import BulkZone, BulkZoneBuilder, Tables, read_records
 from server.answer.responder import META_TYPES
 from server.answer.response import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
@@ -17,6 +18,7 @@ from server.plane.index import NativeIndex
 from server.protocol.presentation import format_name
 from server.zone.catalog import Catalog
 from server.zone.version import Zone
+from server.zone.weights import WeightedSet, Weights
 from zonemodel import rdtype
 from zonemodel.name import WireName, is_within
 from zonemodel.rrset import RRset
@@ -102,6 +104,7 @@ class NativeCatalog(Catalog):
             rotate_addresses=rotate_addresses,
         )
         self._complete = False
+        self._weights: dict[WireName, tuple[Weights, Any]] = {}
         super().__init__()
 
     @property
@@ -123,6 +126,7 @@ class NativeCatalog(Catalog):
     def remove(self, apex: WireName) -> None:
         if counts := self.native.remove(apex):
             self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts)
+        self._weights.pop(apex, None)
         super().remove(apex)
 
     def prepare(self, zone: Zone) -> None:
@@ -133,8 +137,29 @@ class NativeCatalog(Catalog):
             self.native.put(apex, None)
         else:
             zone.index = index = NativeIndex.convert(zone.index)
-            self.native.put(apex, index.bulk)
+            self.native.put(apex, index.bulk, *self._convert_weights(apex, zone.weights))
         super()._put(apex, zone)
+
+    def _convert_weights(self, apex: WireName, weights: Weights) -> tuple[Any, ...]:
+        """Copy a zone's weights to native memory, unless they are those of its previous version."""
+        if not weights:
+            self._weights.pop(apex, None)
+            return ()
+        if apex not in self._weights or self._weights[apex][0] is not weights:
+            sets = [(owner, type_, _encode_variants(each)) for (owner, type_), each in weights.items()]
+            self._weights[apex] = weights, vars(_native)["ZoneWeights"](sets)
+        return (self._weights[apex][1],)
+
+
+def _encode_variants(weighted: WeightedSet) -> list[tuple[int, list[tuple[int, int, tuple[bytes, ...]]]]]:
+    encoded = []
+    for end, variant in zip(weighted.ends, weighted.variants, strict=True):
+        rrset = variant.rrset
+        rrsets = [(rrset.rdtype, rrset.ttl_s, rrset.rdatas)]
+        if variant.signatures:
+            rrsets.append((rdtype.RRSIG, rrset.ttl_s, variant.signatures))
+        encoded.append((end, rrsets))
+    return encoded
 
 
 def _encode_error(error: ErrorResponse) -> tuple[int, bytes]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from base64 import b32hexencode
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -159,9 +159,9 @@ class DnssecProofs:
         for proof in proofs:
             if proof not in result.authority:
                 result.authority.append(proof)
-        result.answer = list(self._with_signatures(result.answer))
-        result.authority = list(self._with_signatures(result.authority))
-        result.additional = list(self._with_signatures(result.additional))
+        result.answer = list(self._with_signatures(result.answer, result.variant_signatures))
+        result.authority = list(self._with_signatures(result.authority, {}))
+        result.additional = list(self._with_signatures(result.additional, {}))
 
     def _denial_rrsets(self, result: LookupResult) -> Iterator[RRset]:
         index, last = self.index, result.chain[-1]
@@ -194,17 +194,20 @@ class DnssecProofs:
             return sets
         return self.index.rrsets_at(wildcard_name(self.index.closest_encloser(rrset.owner)))
 
-    def _with_signatures(self, rrsets: list[RRset]) -> Iterator[RRset]:
+    def _with_signatures(
+        self, rrsets: list[RRset], variant_signatures: Mapping[tuple[WireName, int], tuple[bytes, ...]]
+    ) -> Iterator[RRset]:
         """Yield each RRset followed by its RRSIGs, unless they are already present (QTYPE ANY or RRSIG)."""
         signed = {rrset.owner for rrset in rrsets if rrset.rdtype == rdtype.RRSIG}
         for rrset in rrsets:
             yield rrset
             if rrset.owner in signed:
                 continue
-            signatures = self._source_rrsets(rrset).get(rdtype.RRSIG)
+            signatures = variant_signatures.get((rrset.owner, rrset.rdtype))
             if signatures is None:
-                continue
+                stored = self._source_rrsets(rrset).get(rdtype.RRSIG)
+                signatures = stored.rdatas if stored is not None else ()
             covered = rrset.rdtype.to_bytes(2, "big")
-            rdatas = tuple(rdata for rdata in signatures.rdatas if rdata[:2] == covered)
+            rdatas = tuple(rdata for rdata in signatures if rdata[:2] == covered)
             if rdatas:
                 yield RRset(rrset.owner, rdtype.RRSIG, rrset.ttl_s, rdatas)

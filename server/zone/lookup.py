@@ -8,6 +8,7 @@ from itertools import groupby
 from typing import Final
 
 from server.zone.index import NO_RRSETS, RRsetsByType, ZoneIndex, wildcard_name
+from server.zone.weights import Choices
 from zonemodel import rdtype
 from zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName, is_within
 from zonemodel.rrset import RRset
@@ -41,6 +42,8 @@ class LookupResult:
         additional: Optional additional records.
         chain: The names looked up, starting with the QNAME.
         final_rrsets: The RRsets at the last name in the chain.
+        choices: Selects the variants of weighted RRsets, if the zone has any.
+        variant_signatures: The RRSIG data of each variant in the answer, by its owner there and its type.
     """
 
     max_octets: int = _MAX_MESSAGE_OCTETS
@@ -53,6 +56,8 @@ class LookupResult:
     additional: list[RRset] = field(default_factory=list)
     chain: list[WireName] = field(default_factory=list)
     final_rrsets: RRsetsByType = field(default_factory=dict)
+    choices: Choices | None = None
+    variant_signatures: dict[tuple[WireName, int], tuple[bytes, ...]] = field(default_factory=dict)
 
     @property
     def is_referral(self) -> bool:
@@ -65,13 +70,14 @@ def resolve(
     qtype: int,
     is_in_other_zone: Callable[[WireName, int], bool] | None = None,
     max_octets: int = _MAX_MESSAGE_OCTETS,
+    choices: Choices | None = None,
 ) -> LookupResult:
     """Look up a lowercase, in-zone QNAME.
 
     CNAME and DNAME chains are followed until they leave the zone, enter a nested zone (`is_in_other_zone`), loop
     or reach MAX_CHAIN. Glue lookup stops once the response is certain to exceed `max_octets`.
     """
-    result = LookupResult(max_octets)
+    result = LookupResult(max_octets, choices=choices)
     name: WireName | None = qname
     while name is not None and name not in result.chain and len(result.chain) < MAX_CHAIN:
         result.chain.append(name)
@@ -114,6 +120,7 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
         return None
     rrset = sets.get(qtype)
     if rrset is not None:
+        rrset = _choose_variant(name, rrset, result)
         for part in _split_rrsigs_by_ttl(rrset, sets):
             owned = _with_owner(name, part)
             if owned not in result.answer:  # A DNAME chain can return to the DNAME's owner.
@@ -128,8 +135,18 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
     if alias is None:
         result.denial = True
         return None
+    alias = _choose_variant(name, alias, result)
     result.answer.append(_with_owner(name, alias))
     return WireName(alias.rdatas[0].lower())
+
+
+def _choose_variant(name: WireName, rrset: RRset, result: LookupResult) -> RRset:
+    """Return the records with which to answer for `name`: those of one variant if the RRset has weights."""
+    variant = result.choices.choose(rrset) if result.choices is not None else None
+    if variant is None:
+        return rrset
+    result.variant_signatures[name, rrset.rdtype] = variant.signatures
+    return variant.rrset
 
 
 def _split_rrsigs_by_ttl(rrset: RRset, sets: RRsetsByType) -> Iterable[RRset]:

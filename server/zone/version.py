@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from server.zone.index import ZoneChanges, ZoneIndex
+from server.zone.weights import NO_WEIGHTS, Weights
 from zonemodel.name import WireName
 
 
@@ -26,6 +27,7 @@ class Zone:
     index: ZoneIndex
     delta: ZoneDelta | None = None
     version: object = field(default_factory=object)
+    weights: Weights = field(default_factory=lambda: NO_WEIGHTS)
 
     def with_changes(self, changes: ZoneChanges) -> Zone:
         """Return the next version of the zone, without validating it."""
@@ -33,4 +35,4 @@ class Zone:
 
     def next_version(self, index: ZoneIndex, changes: ZoneChanges) -> Zone:
         """Return the next version of the zone, whose `index` is the result of `changes`."""
-        return Zone(index, ZoneDelta(self.version, frozenset(changes.owners)))
+        return Zone(index, ZoneDelta(self.version, frozenset(changes.owners)), weights=self.weights)

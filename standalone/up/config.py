@@ -9,6 +9,7 @@ from typing import Final
 from controllers.apps.registry import AppsConfig
 from controllers.apps.update.dyndns_server import DyndnsConfig
 from controllers.providers.registration import EnabledProvider
+from controllers.providers.shared.health.monitor import HealthConfig
 from server.config import ServerConfig
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"
@@ -34,6 +35,7 @@ class UpConfig:
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()
     apps: AppsConfig = field(default_factory=AppsConfig)
+    health: HealthConfig = field(default_factory=HealthConfig)
 
     @property
     def kubeconfig(self) -> Path:

@@ -217,6 +217,7 @@ async def _start_manager(stack: AsyncExitStack, client: Client, api: ApiServer, 
         SYSTEM_NAMESPACE,
         config.providers,
         apps=config.apps,
+        health=config.health,
         lease_duration_s=LEASE_DURATION_S,
         record_history=True,
     )

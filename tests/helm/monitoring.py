@@ -138,6 +138,7 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     ),
     "DnsApiDnssecError": (InjectedFault("dns_api_dnssec_error", {"zone": "a/b"}, 1),),
     "DnsApiServedZoneInvalid": (InjectedFault("dns_api_served_zone_invalid", {"zone": "a/b"}, 1),),
+    "DnsApiRecordUnhealthy": (InjectedFault("dns_api_record_set_unhealthy", {"record_set": "a/b"}, 1),),
     "DnsApiSignaturesExpiring": (InjectedFault("dns_api_dnssec_signature_expiry_seconds", {"zone": "a/b"}, 604799),),
     "DnsApiNameServersGone": (InjectedFault("dns_api_server_zones", value=None),),
     "DnsApiNameServerStale": (InjectedFault("dns_api_server_snapshot_age_seconds", value=301, grows=1),),

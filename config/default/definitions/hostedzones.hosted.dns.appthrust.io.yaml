@@ -601,6 +601,35 @@ spec:
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
+                    variants:
+                      type: array
+                      description: Answers of which each query gets one. Zone transfers and ANY queries get the body instead.
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: object
+                        description: One of the alternative answers for a weighted record set.
+                        required: &id024
+                        - weight
+                        - values
+                        properties:
+                          weight:
+                            type: integer
+                            description: Share of the answers, relative to the other variants.
+                            minimum: 1
+                            maximum: 65535
+                          values:
+                            type: array
+                            description: Addresses, or one CNAME target.
+                            minItems: 1
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
+                          signatures:
+                            type: array
+                            description: RRSIG records of these values as base64 RDATA.
+                            x-kubernetes-list-type: atomic
+                            items:
+                              type: string
               pages:
                 type: array
                 description: Pages that contain the record sets, if the zone is too large to store them inline.
@@ -1034,6 +1063,33 @@ spec:
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
+                        variants:
+                          type: array
+                          description: Answers of which each query gets one. Zone transfers and ANY queries get the body instead.
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: One of the alternative answers for a weighted record set.
+                            required: *id024
+                            properties:
+                              weight:
+                                type: integer
+                                description: Share of the answers, relative to the other variants.
+                                minimum: 1
+                                maximum: 65535
+                              values:
+                                type: array
+                                description: Addresses, or one CNAME target.
+                                minItems: 1
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
+                              signatures:
+                                type: array
+                                description: RRSIG records of these values as base64 RDATA.
+                                x-kubernetes-list-type: atomic
+                                items:
+                                  type: string
           status:
             type: object
             description: Observed state of the HostedZone. Written by controllers.

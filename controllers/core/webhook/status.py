@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 from controllers.api.condition import (
+    HEALTHY_REASONS,
     RECORD_SET_REASONS,
     ZONE_CLASS_REASONS,
     ZONE_REASONS,
@@ -38,6 +39,8 @@ MAX_GENERATION: Final = 2**63 - 1
 
 ReasonTable = Mapping[Any, frozenset[Any]]
 """Reasons by (type, status)."""
+ITEM_REASONS: Final[ReasonTable] = {**RECORD_SET_REASONS, **HEALTHY_REASONS}
+"""The reasons of a RecordSet, and of its result in a ZoneUnit."""
 ReasonPredicate = Callable[[str, str, str], bool]
 """A function that returns whether the Provider declares a (type, status, reason)."""
 
@@ -116,7 +119,7 @@ def validate_record_set_status(new: Manifest, old: Manifest | None, storage: Sto
     errors += _validate_zone(status.child("zone"), new)
     if not _is_unchanged(conditions, before.child("conditions")):
         declares_reason = provider_reason_predicate(storage, ClaimKind.RECORD_SET)
-        errors += validate_conditions(conditions, RECORD_SET_REASONS, declares_reason, generation_of(new))
+        errors += validate_conditions(conditions, ITEM_REASONS, declares_reason, generation_of(new))
     if not _is_unchanged(data, before.at("provider.data")):
         errors += validate_provider_data(data, storage, ClaimKind.RECORD_SET)
     errors += _forbid_state(status)

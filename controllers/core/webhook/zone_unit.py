@@ -32,6 +32,7 @@ from controllers.core.webhook.claims import (
     require_reservation,
 )
 from controllers.core.webhook.status import (
+    ITEM_REASONS,
     StorageResolution,
     generation_of,
     provider_reason_predicate,
@@ -233,7 +234,7 @@ def validate_zone_unit_status(new: Manifest, old: Manifest | None, storage: Stor
         errors += _validate_provider_data(zone, before.child("zone"), storage, ClaimKind.ZONE)
     items, previous = status.child("recordSets"), _index_record_sets(before.child("recordSets"))
     for item in _changed_items(items, previous):
-        errors += validate_conditions(item.child("conditions"), RECORD_SET_REASONS, on_item)
+        errors += validate_conditions(item.child("conditions"), ITEM_REASONS, on_item)
         errors += _validate_provider_data(
             item, Field(item.path, previous.get(_record_set_key(item.value))), storage, ClaimKind.RECORD_SET
         )

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
+from controllers.api.routing import ROUTING
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
@@ -184,6 +185,8 @@ WITHDRAWAL_BYTES: Final = 3 * 1024
 
 _RESULT_BYTES: Final = 420  # A result with two conditions, without the RecordSet's namespace and name.
 _MANAGED_FIELDS_BYTES: Final = 760  # The fixed field names of an item and its result.
+_HEALTHY_CONDITION_BYTES: Final = 512
+_ROUTING_RESULT_FACTOR: Final = 8  # An IPv4 address takes about 14 bytes in an item, and 110 with its health.
 _ESCAPED_BY_GO: Final = tuple(character.encode() for character in "<>&\u2028\u2029")
 
 
@@ -193,7 +196,7 @@ def estimate_size_bytes(item: UnitRecordSet, result: UnitRecordSetStatus | None 
     The item and `result` are measured. A missing result, and managedFields, are estimated.
     """
     key_bytes = len(item.record_set_namespace) + len(item.record_set_name)
-    result_bytes = _RESULT_BYTES + key_bytes
+    result_bytes = _RESULT_BYTES + key_bytes + _routing_result_bytes(item)
     free_form = [item.options, item.adoption]
     if result is not None:
         result_bytes = max(result_bytes, _stored_bytes(result.dump()))
@@ -202,6 +205,13 @@ def estimate_size_bytes(item: UnitRecordSet, result: UnitRecordSetStatus | None 
     # managedFields repeats the key for the item and for the result, and every field name of a free-form object.
     managed_bytes = _MANAGED_FIELDS_BYTES + 2 * key_bytes + sum(_stored_bytes(each) for each in free_form if each)
     return _stored_bytes(item.dump()) + result_bytes + managed_bytes
+
+
+def _routing_result_bytes(item: UnitRecordSet) -> int:
+    """Return room for a result that lists the health of each value or the ID of each member, and grows without an edit."""
+    if not item.options or ROUTING not in item.options:
+        return 0
+    return _HEALTHY_CONDITION_BYTES + _ROUTING_RESULT_FACTOR * _stored_bytes(item.dump())
 
 
 def _stored_bytes(value: object) -> int:

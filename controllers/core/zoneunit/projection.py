@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from controllers.api.condition import (
+    AdvisoryType,
     Condition,
     ConditionResult,
     ConditionStatus,
@@ -85,11 +86,12 @@ def project_record_set(
         before = _without_condition(before, ConditionType.PROGRAMMED)
     else:
         desired = [accepted_condition, _with_hidden_warning(programmed, hidden_by)]
+    merged = _with_healthy(merge_conditions(before, desired, now), in_unit, generation, now)
     status = RecordSetStatus(
         observed_generation=generation,
         zone=RecordSetZoneStatus(ref=FullRef(namespace=zone_key.namespace, name=zone_key.name)),
         provider=_record_set_data(claim, in_unit),
-        conditions=with_health(merge_conditions(before, desired, now), generation, before),
+        conditions=with_health(merged, generation, before),
     )
     # A Programmed condition that is no longer true must not linger while a provisional status is delayed.
     removes_condition = len(before) < len(claim.status.conditions)
@@ -111,6 +113,20 @@ class _StoredRecords:
     @property
     def conditions(self) -> tuple[Condition, ...]:
         return self.result.conditions if self.result is not None else ()
+
+
+def _with_healthy(
+    conditions: Sequence[Condition], in_unit: _StoredRecords | None, generation: int, now: str
+) -> Sequence[Condition]:
+    """Copy the Healthy condition of the published records. Like the provider's data, it stays while a change is applied."""
+    if in_unit is not None and in_unit.result is None:
+        return conditions
+    healthy = find_condition(in_unit.conditions, AdvisoryType.HEALTHY) if in_unit is not None else None
+    if healthy is None:
+        return _without_condition(conditions, AdvisoryType.HEALTHY)
+    # A recreated RecordSet can have a lower generation than the item of its predecessor.
+    observed = min(healthy.observed_generation or 0, generation)
+    return merge_conditions(conditions, [healthy.model_copy(update={"observed_generation": observed})], now)
 
 
 def _current_record_conditions(
@@ -362,7 +378,7 @@ def _public_data(provider: PrivateProviderData | None) -> ProviderData | None:
     return ProviderData(data=provider.data) if provider is not None and provider.data is not None else None
 
 
-def _without_condition(conditions: Iterable[Condition], kind: ConditionType) -> list[Condition]:
+def _without_condition(conditions: Iterable[Condition], kind: ConditionType | AdvisoryType) -> list[Condition]:
     return [condition for condition in conditions if condition.type != kind]
 
 

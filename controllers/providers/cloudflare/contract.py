@@ -50,6 +50,7 @@ from controllers.providers.shared.api import (
     Payload,
     RecordDeletionPolicy,
 )
+from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.model import Model
 from zonemodel.records import CORE_TYPES, RecordType
@@ -348,19 +349,21 @@ def provider_manifest() -> dict[str, Any]:
                 ),
             )
         ),
-        record_set=RecordSetContract(
-            supported_types=CORE_TYPES,
-            extended_types=tuple(each for each in CODECS if each not in CORE_TYPES),
-            schemas=RecordSetSchemas(
-                options=payload_schema(Options, "Settings of a RecordSet at Cloudflare."),
-                adoption=payload_schema(RecordAdoption, "Existing Cloudflare records to adopt."),
-                status_provider_data=payload_schema(RecordSetData, "Observed state of the Cloudflare records."),
-            ),
-            validation_rules=RECORD_SET_RULES,
-            disable_validations=(
-                ValidationToggle(name="require-ttl", when=_HAS_AUTO_TTL),
-                ValidationToggle(name="forbid-cname-apex", when="self.spec.type == 'CNAME'"),
-            ),
+        record_set=with_routing(
+            RecordSetContract(
+                supported_types=CORE_TYPES,
+                extended_types=tuple(each for each in CODECS if each not in CORE_TYPES),
+                schemas=RecordSetSchemas(
+                    options=payload_schema(Options, "Settings of a RecordSet at Cloudflare."),
+                    adoption=payload_schema(RecordAdoption, "Existing Cloudflare records to adopt."),
+                    status_provider_data=payload_schema(RecordSetData, "Observed state of the Cloudflare records."),
+                ),
+                validation_rules=RECORD_SET_RULES,
+                disable_validations=(
+                    ValidationToggle(name="require-ttl", when=_HAS_AUTO_TTL),
+                    ValidationToggle(name="forbid-cname-apex", when="self.spec.type == 'CNAME'"),
+                ),
+            )
         ),
         zone_unit=ZoneUnitContract(
             atomic_replacement=True,

@@ -35,10 +35,12 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
+from controllers.api.routing import WeightedRouting
 from controllers.providers.hosted.config import BINDING, PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.dnssec.status import DnssecStatus
 from controllers.providers.hosted.parameters import Parameters
 from controllers.providers.shared.api import Payload
+from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model
@@ -139,22 +141,25 @@ def provider_manifest() -> dict[str, Any]:
                 status_provider_data=payload_schema(HostedZoneProviderData, "Observed state of a hosted zone."),
             )
         ),
-        record_set=RecordSetContract(
-            supported_types=CORE_TYPES,
-            extended_types=(ALL_TYPES,),
-            validation_rules=_ALIAS_RULES,
-            disable_validations=(
-                *(
-                    ValidationToggle(name=name, when=_HAS_ALIAS)
-                    for name in ("require-ttl", "require-a-addresses", "require-aaaa-addresses")
+        record_set=with_routing(
+            RecordSetContract(
+                supported_types=CORE_TYPES,
+                extended_types=(ALL_TYPES,),
+                validation_rules=_ALIAS_RULES,
+                disable_validations=(
+                    *(
+                        ValidationToggle(name=name, when=_HAS_ALIAS)
+                        for name in ("require-ttl", "require-a-addresses", "require-aaaa-addresses")
+                    ),
+                    ValidationToggle(name="forbid-txt-non-printable-ascii", when="true"),
                 ),
-                ValidationToggle(name="forbid-txt-non-printable-ascii", when="true"),
+                schemas=RecordSetSchemas(
+                    options=payload_schema(Options, "Options of a hosted RecordSet."),
+                    adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt records."),
+                    status_provider_data=empty_payload_schema("Always empty for hosted RecordSets."),
+                ),
             ),
-            schemas=RecordSetSchemas(
-                options=payload_schema(Options, "Options of a hosted RecordSet."),
-                adoption=empty_payload_schema("Must be empty. The hosted provider does not adopt records."),
-                status_provider_data=empty_payload_schema("Always empty for hosted RecordSets."),
-            ),
+            WeightedRouting,
         ),
         zone_unit=ZoneUnitContract(atomic_replacement=True, zone_replacement=True),
         record_withdrawal=RecordWithdrawalContract(

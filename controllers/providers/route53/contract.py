@@ -55,6 +55,7 @@ from controllers.providers.shared.api import (
     ProviderBinding,
     RecordDeletionPolicy,
 )
+from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
@@ -520,23 +521,25 @@ def provider_manifest() -> dict[str, Any]:
                 status_provider_data=payload_schema(Route53ZoneProviderData, "Observed state of the hosted zone."),
             )
         ),
-        record_set=RecordSetContract(
-            supported_types=CORE_TYPES,
-            extended_types=("TXT", "MX", "CAA", *(each for each in CODECS if each not in CORE_TYPES)),
-            schemas=RecordSetSchemas(
-                options=payload_schema(Options, "Route 53 settings of the record set."),
-                adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
-                status_provider_data=empty_payload_schema("Always empty. Route 53 record sets have no IDs."),
-            ),
-            validation_rules=RECORD_SET_RULES,
-            disable_validations=tuple(
-                ValidationToggle(name=name, when=when)
-                for name, when in (
-                    ("require-ttl", _HAS_ALIAS),
-                    ("require-a-addresses", _HAS_ALIAS),
-                    ("require-aaaa-addresses", _HAS_ALIAS),
-                )
-            ),
+        record_set=with_routing(
+            RecordSetContract(
+                supported_types=CORE_TYPES,
+                extended_types=("TXT", "MX", "CAA", *(each for each in CODECS if each not in CORE_TYPES)),
+                schemas=RecordSetSchemas(
+                    options=payload_schema(Options, "Route 53 settings of the record set."),
+                    adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
+                    status_provider_data=empty_payload_schema("Always empty. Route 53 record sets have no IDs."),
+                ),
+                validation_rules=RECORD_SET_RULES,
+                disable_validations=tuple(
+                    ValidationToggle(name=name, when=when)
+                    for name, when in (
+                        ("require-ttl", _HAS_ALIAS),
+                        ("require-a-addresses", _HAS_ALIAS),
+                        ("require-aaaa-addresses", _HAS_ALIAS),
+                    )
+                ),
+            )
         ),
         zone_unit=ZoneUnitContract(atomic_replacement=True),
     )

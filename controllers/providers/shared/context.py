@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Final
 
@@ -12,6 +12,7 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion_queue import ZoneClassConverter
 from controllers.providers.shared.api import ProviderBinding, identity_key
+from controllers.providers.shared.health.tracker import ProviderHealth
 from controllers.runtime.controller import Channel
 from controllers.runtime.recorder import EventRecorder
 from kube.informer import Informer
@@ -61,6 +62,7 @@ class ControllerContext:
     wall_clock: Callable[[], datetime]
     now: Callable[[], float]
     """Monotonic clock, in seconds."""
+    health: ProviderHealth = field(default_factory=ProviderHealth)
 
     def provider(self) -> Provider | None:
         """Return the bound Provider, or None if it does not exist."""

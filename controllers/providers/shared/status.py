@@ -16,6 +16,7 @@ from typing import Any, Final, Protocol, TypeVar
 
 from controllers.api.condition import (
     ACCEPTED,
+    AdvisoryType,
     Condition,
     ConditionResult,
     ConditionStatus,
@@ -28,6 +29,7 @@ from controllers.api.condition import (
 )
 from controllers.api.patch import PatchOperation, diff
 from controllers.api.record_withdrawal import UnitWithdrawalStatus
+from controllers.api.routing import HEALTH
 from controllers.api.zone_unit import (
     PrivateProviderData,
     UnitProviderStatus,
@@ -112,6 +114,14 @@ def basic_items(parts: Iterable[ZoneUnit]) -> tuple[tuple[BasicItem, ...], ...]:
 
 
 @dataclass(frozen=True, slots=True)
+class ItemHealth:
+    """The Healthy condition of a RecordSet, and the health of its values as an addition to the provider's data."""
+
+    condition: ConditionResult
+    data: ProviderFields
+
+
+@dataclass(frozen=True, slots=True)
 class ItemResult:
     """The reconcile result of a RecordSet. `deleted` means that its deletion is complete.
 
@@ -123,6 +133,7 @@ class ItemResult:
     deleted: bool = False
     data: ProviderFields | None = None
     state: ProviderFields | None = None
+    health: ItemHealth | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -325,7 +336,8 @@ class _PartStatusBuilder:
     ) -> UnitRecordSetStatus | None:
         """Return the updated entry, or the existing one (possibly None) while the update is delayed."""
         current = entry is not None and entry.observed_generation == item.source.observed_generation
-        existing = entry.provider if entry is not None else None
+        # Health does not count as urgent data, so it is reported together with the answers that follow from it.
+        existing = _with_health_data(entry.provider, None) if entry is not None else None
         if _merge_provider_data(existing, result.data, result.state) is not existing:
             return _build_entry(item, result, entry, self._now)
         if self._select_delay(result.programmed, entry.conditions if entry is not None and current else ()) is None:
@@ -358,32 +370,53 @@ def _build_entry(
     item: ZoneUnitItem, result: ItemResult, previous: UnitRecordSetStatus | None, now: str
 ) -> UnitRecordSetStatus:
     generation = item.source.observed_generation
-    desired = (
+    desired = [
         build_condition(ConditionType.ACCEPTED, result.accepted, generation),
         build_condition(ConditionType.PROGRAMMED, result.programmed, generation),
-    )
+    ]
+    conditions = previous.conditions if previous is not None else ()
+    if result.health is None:
+        conditions = tuple(each for each in conditions if each.type != AdvisoryType.HEALTHY)
+    else:
+        desired.append(build_condition(AdvisoryType.HEALTHY, result.health.condition, generation))
     return UnitRecordSetStatus(
         record_set_namespace=item.key.namespace,
         record_set_name=item.key.name,
         observed_generation=generation,
-        conditions=merge_conditions(previous.conditions if previous is not None else (), desired, now),
-        provider=_merge_provider_data(previous.provider if previous is not None else None, result.data, result.state),
+        conditions=merge_conditions(conditions, desired, now),
+        provider=_item_provider_data(previous.provider if previous is not None else None, result),
     )
 
 
 def _entry_matches(entry: UnitRecordSetStatus, item: ZoneUnitItem, result: ItemResult) -> bool:
     """Return whether an entry is up to date. This runs for every item, so it avoids building conditions."""
     generation = item.source.observed_generation
-    if entry.observed_generation != generation or len(entry.conditions) != 2:
+    if entry.observed_generation != generation or len(entry.conditions) != (2 if result.health is None else 3):
         return False
-    accepted, programmed = entry.conditions
+    accepted, programmed = entry.conditions[0], entry.conditions[-1]  # They are sorted by type.
+    if result.health is not None and not _condition_matches(entry.conditions[1], result.health.condition, generation):
+        return False
     return (
         accepted.type == ConditionType.ACCEPTED
         and programmed.type == ConditionType.PROGRAMMED
         and _condition_matches(accepted, result.accepted, generation)
         and _condition_matches(programmed, result.programmed, generation)
-        and _merge_provider_data(entry.provider, result.data, result.state) is entry.provider
+        and _item_provider_data(entry.provider, result) == entry.provider
     )
+
+
+def _item_provider_data(old: PrivateProviderData | None, result: ItemResult) -> PrivateProviderData | None:
+    return _with_health_data(_merge_provider_data(old, result.data, result.state), result.health)
+
+
+def _with_health_data(provider: PrivateProviderData | None, health: ItemHealth | None) -> PrivateProviderData | None:
+    """Set or remove the health of the values, returning `provider` itself if nothing changed."""
+    data = (provider.data if provider is not None else None) or {}
+    if health is not None:
+        return _merge_provider_data(provider, {**data, **health.data}, None)
+    if HEALTH not in data:
+        return provider
+    return _merge_provider_data(provider, {name: each for name, each in data.items() if name != HEALTH}, None)
 
 
 def _condition_matches(actual: Condition, result: ConditionResult, generation: int) -> bool:

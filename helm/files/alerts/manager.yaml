@@ -118,6 +118,16 @@
       description: >-
         The Zone's Programmed condition names the server and the problem. For invalid signatures, check the manager's clock and
         `dns-api dnssec status`. If only one server is affected, read its logs and restart it.
+  - alert: DnsApiRecordUnhealthy
+    expr: max by (record_set) (dns_api_record_set_unhealthy) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: A server behind RecordSet {{ $labels.record_set }} fails its health check.
+      description: >-
+        The RecordSet's Healthy condition names the values and says which are served. If all are unhealthy although the servers
+        are up, check that the manager can reach them.
   - alert: DnsApiSignaturesExpiring
     expr: min by (zone) (dns_api_dnssec_signature_expiry_seconds) < 604800
     for: 5m

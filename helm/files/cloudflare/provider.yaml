@@ -122,6 +122,17 @@ spec:
           one.substring(0, one.indexOf('':'')).lowerAscii() == other.substring(0, other.indexOf('':'')).lowerAscii() && one.substring(one.indexOf('':''))
           == other.substring(other.indexOf('':''))).size() == 1)'
         message: 'spec.options.tags: must be unique (tag names are case-insensitive)'
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || self.spec.type in [''A'', ''AAAA'', ''CNAME'']'
+        message: spec.options.routing requires type A, AAAA or CNAME.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || !has(self.spec.options.routing.backup) || has(self.spec.options.routing.healthCheck)'
+        message: spec.options.routing.backup requires healthCheck.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || !has(self.spec.options.routing.healthCheck) ||
+          has(self.spec.a) || has(self.spec.aaaa) || has(self.spec.cname)'
+        message: spec.options.routing.healthCheck requires addresses or a CNAME target, not an alias.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || !has(self.spec.options.routing.healthCheck) ||
+          self.spec.options.routing.healthCheck.protocol != ''TCP'' || (has(self.spec.options.routing.healthCheck.port) &&
+          !has(self.spec.options.routing.healthCheck.path) && !has(self.spec.options.routing.healthCheck.host))'
+        message: 'spec.options.routing.healthCheck: TCP requires a port, and takes no path or host.'
       supportedTypes:
       - A
       - AAAA
@@ -174,6 +185,72 @@ spec:
                   description: A name:value tag. The name is 1 to 32 letters, digits, - or _. The value is up to 100 characters.
                   maxLength: 133
                   pattern: ^[A-Za-z0-9_-]{1,32}:[^\r\n]{0,100}$
+              routing:
+                type: object
+                description: Health checks and failover.
+                properties:
+                  healthCheck:
+                    type: object
+                    description: Check that the manager runs. Unhealthy values are left out of answers.
+                    required:
+                    - protocol
+                    properties:
+                      protocol:
+                        type: string
+                        description: HTTP and HTTPS expect a status from 200 to 399 for a GET. TCP only connects.
+                        enum:
+                        - HTTP
+                        - HTTPS
+                        - TCP
+                      port:
+                        type: integer
+                        description: Port to connect to. Defaults to 80 or 443. Required for TCP.
+                        minimum: 1
+                        maximum: 65535
+                      path:
+                        type: string
+                        description: Path and query to request. Defaults to /.
+                        maxLength: 255
+                        pattern: ^/[!-~]*$
+                      host:
+                        type: string
+                        description: Host header and TLS server name. Defaults to the value that is checked.
+                        maxLength: 253
+                        pattern: ^[a-z0-9_]([a-z0-9_.-]*[a-z0-9])?$
+                      intervalSeconds:
+                        type: integer
+                        description: Seconds between two checks of a value.
+                        default: 10
+                        minimum: 1
+                        maximum: 3600
+                      timeoutSeconds:
+                        type: integer
+                        description: Seconds after which a check fails. The interval limits it too.
+                        default: 5
+                        minimum: 1
+                        maximum: 30
+                      failureThreshold:
+                        type: integer
+                        description: Consecutive failures after which a value is unhealthy.
+                        default: 3
+                        minimum: 1
+                        maximum: 10
+                      successThreshold:
+                        type: integer
+                        description: Consecutive successes after which an unhealthy value is healthy again.
+                        default: 3
+                        minimum: 1
+                        maximum: 10
+                  backup:
+                    type: array
+                    description: Values to answer with while all others are unhealthy. Requires healthCheck.
+                    minItems: 1
+                    maxItems: 32
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: string
+                      description: An address or a CNAME target.
+                      maxLength: 253
         adoption:
           openAPIV3Schema:
             type: object
@@ -222,6 +299,37 @@ spec:
                   type: string
                   description: Identifier of a record.
                   pattern: ^[0-9a-f]{32}$
+              health:
+                type: array
+                description: Health of each value, if it has a health check.
+                items:
+                  type: object
+                  description: The health of one value.
+                  required:
+                  - value
+                  - state
+                  - served
+                  properties:
+                    value:
+                      type: string
+                      description: Address or CNAME target.
+                    state:
+                      type: string
+                      description: Healthy, Unhealthy, Pending before the first result, or NotChecked if checks are denied.
+                      enum:
+                      - Healthy
+                      - Unhealthy
+                      - Pending
+                      - NotChecked
+                    served:
+                      type: boolean
+                      description: Whether the value is selected for answers.
+                    backup:
+                      type: boolean
+                      description: Whether the value is a backup.
+                    message:
+                      type: string
+                      description: Why the value is Unhealthy or NotChecked.
       disableValidations:
       - name: require-ttl
         when: (has(self.spec.options) && has(self.spec.options.ttl))

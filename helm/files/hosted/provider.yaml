@@ -308,6 +308,17 @@ spec:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || (self.spec.type in [''A'', ''AAAA''] && !(has(self.spec.a)
           || has(self.spec.aaaa) || has(self.spec.rdata)))'
         message: spec.options.alias requires type A or AAAA and must not be combined with addresses.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || self.spec.type in [''A'', ''AAAA'', ''CNAME'']'
+        message: spec.options.routing requires type A, AAAA or CNAME.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || !has(self.spec.options.routing.backup) || has(self.spec.options.routing.healthCheck)'
+        message: spec.options.routing.backup requires healthCheck.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || !has(self.spec.options.routing.healthCheck) ||
+          has(self.spec.a) || has(self.spec.aaaa) || has(self.spec.cname)'
+        message: spec.options.routing.healthCheck requires addresses or a CNAME target, not an alias.
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || !has(self.spec.options.routing.healthCheck) ||
+          self.spec.options.routing.healthCheck.protocol != ''TCP'' || (has(self.spec.options.routing.healthCheck.port) &&
+          !has(self.spec.options.routing.healthCheck.path) && !has(self.spec.options.routing.healthCheck.host))'
+        message: 'spec.options.routing.healthCheck: TCP requires a port, and takes no path or host.'
       supportedTypes:
       - A
       - AAAA
@@ -335,6 +346,112 @@ spec:
                     description: Absolute, lowercase name of the target. A trailing dot is optional.
                     maxLength: 254
                     pattern: ^([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+)([.]([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+))*[.]?$
+              routing:
+                type: object
+                description: Health checks, failover and weights.
+                properties:
+                  healthCheck:
+                    type: object
+                    description: Check that the manager runs. Unhealthy values are left out of answers.
+                    required:
+                    - protocol
+                    properties:
+                      protocol:
+                        type: string
+                        description: HTTP and HTTPS expect a status from 200 to 399 for a GET. TCP only connects.
+                        enum:
+                        - HTTP
+                        - HTTPS
+                        - TCP
+                      port:
+                        type: integer
+                        description: Port to connect to. Defaults to 80 or 443. Required for TCP.
+                        minimum: 1
+                        maximum: 65535
+                      path:
+                        type: string
+                        description: Path and query to request. Defaults to /.
+                        maxLength: 255
+                        pattern: ^/[!-~]*$
+                      host:
+                        type: string
+                        description: Host header and TLS server name. Defaults to the value that is checked.
+                        maxLength: 253
+                        pattern: ^[a-z0-9_]([a-z0-9_.-]*[a-z0-9])?$
+                      intervalSeconds:
+                        type: integer
+                        description: Seconds between two checks of a value.
+                        default: 10
+                        minimum: 1
+                        maximum: 3600
+                      timeoutSeconds:
+                        type: integer
+                        description: Seconds after which a check fails. The interval limits it too.
+                        default: 5
+                        minimum: 1
+                        maximum: 30
+                      failureThreshold:
+                        type: integer
+                        description: Consecutive failures after which a value is unhealthy.
+                        default: 3
+                        minimum: 1
+                        maximum: 10
+                      successThreshold:
+                        type: integer
+                        description: Consecutive successes after which an unhealthy value is healthy again.
+                        default: 3
+                        minimum: 1
+                        maximum: 10
+                  backup:
+                    type: array
+                    description: Values to answer with while all others are unhealthy. Requires healthCheck.
+                    minItems: 1
+                    maxItems: 32
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: string
+                      description: An address or a CNAME target.
+                      maxLength: 253
+                  weighted:
+                    type: array
+                    description: Alternative answers, one of which is chosen for each query.
+                    minItems: 1
+                    maxItems: 100
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                    items:
+                      type: object
+                      description: An answer that is given to a share of the queries.
+                      required:
+                      - id
+                      - weight
+                      properties:
+                        id:
+                          type: string
+                          description: Unique name of the member. On Route 53, it is the set identifier.
+                          minLength: 1
+                          maxLength: 128
+                          pattern: ^[ -~]+$
+                        value:
+                          type: string
+                          description: Address or CNAME target to answer with. Defaults to all values of the RecordSet.
+                          maxLength: 253
+                        values:
+                          type: array
+                          description: Addresses to answer with together, instead of value.
+                          minItems: 1
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: An address or a CNAME target.
+                            maxLength: 253
+                        weight:
+                          type: integer
+                          description: Share of the answers, relative to the sum of all weights.
+                          minimum: 0
+                          maximum: 255
         adoption:
           openAPIV3Schema:
             type: object
@@ -343,8 +460,39 @@ spec:
         statusProviderData:
           openAPIV3Schema:
             type: object
-            description: Always empty for hosted RecordSets.
-            properties: {}
+            description: Observed state of the records.
+            properties:
+              health:
+                type: array
+                description: Health of each value, if it has a health check.
+                items:
+                  type: object
+                  description: The health of one value.
+                  required:
+                  - value
+                  - state
+                  - served
+                  properties:
+                    value:
+                      type: string
+                      description: Address or CNAME target.
+                    state:
+                      type: string
+                      description: Healthy, Unhealthy, Pending before the first result, or NotChecked if checks are denied.
+                      enum:
+                      - Healthy
+                      - Unhealthy
+                      - Pending
+                      - NotChecked
+                    served:
+                      type: boolean
+                      description: Whether the value is selected for answers.
+                    backup:
+                      type: boolean
+                      description: Whether the value is a backup.
+                    message:
+                      type: string
+                      description: Why the value is Unhealthy or NotChecked.
       disableValidations:
       - name: require-ttl
         when: has(self.spec.options) && has(self.spec.options.alias)

@@ -41,6 +41,13 @@
 {{- with .Values.endpoint.annotationFilter }}
 - {{ printf "--annotation-filter=%s" . | quote }}
 {{- end }}
+{{- with (.Values.healthChecks).networks }}
+- --health-check-networks={{ join "," . }}
+- --health-check-limit={{ $.Values.healthChecks.limit | default 100 | int }}
+{{- with $.Values.healthChecks.resolvers }}
+- --health-check-resolvers={{ join "," . }}
+{{- end }}
+{{- end }}
 {{- with .Values.tracing.endpoint }}
 - --traces-endpoint={{ . }}
 {{- end }}

@@ -77,6 +77,24 @@ spec:
         cidr: {{ $address }}
     {{- end }}
   {{- end }}
+  {{- with (.Values.healthChecks).networks }}
+  # Health checks.
+  - ports:
+    - protocol: TCP
+    to:
+    {{- range . }}
+    {{- if eq . "public" }}
+    - ipBlock:
+        cidr: 0.0.0.0/0
+        except: [10.0.0.0/8, 100.64.0.0/10, 169.254.0.0/16, 172.16.0.0/12, 192.168.0.0/16]
+    - ipBlock:
+        cidr: 2000::/3
+    {{- else }}
+    - ipBlock:
+        cidr: {{ . | quote }}
+    {{- end }}
+    {{- end }}
+  {{- end }}
   {{- with .Values.tracing.endpoint }}
   # Trace export.
   - ports:

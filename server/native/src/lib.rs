@@ -14,7 +14,7 @@ mod zonefile;
 #[pyo3::pymodule]
 mod _native {
     #[pymodule_export]
-    use crate::ffi::bulk::{read_records, BulkZone, BulkZoneBuilder};
+    use crate::ffi::bulk::{read_records, BulkZone, BulkZoneBuilder, ZoneWeights};
     #[pymodule_export]
     use crate::ffi::serve::{Limiter, Tables, Worker};
     #[pymodule_export]

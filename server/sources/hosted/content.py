@@ -8,20 +8,23 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Final
 
 from server.protocol.presentation import format_name, format_type
 from server.zone.index import ZoneChanges
+from server.zone.weights import WeightedSet, Weights
 from zonemodel import rdtype
 from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
-from zonemodel.snapshot import Snapshot, decode_wire, rrsets, snapshot_digest, to_rrset
+from zonemodel.snapshot import Snapshot, decode_wire, rrsets, snapshot_digest, to_rrset, to_variants
 
 Line = bytes
 RRsetKey = tuple[WireName, int]
 """Owner and type of an RRset."""
+_VARIANTS_FIELD: Final = b'"variants":'
+"""Finds the few lines with variants without parsing the others. Inside a JSON string, the quotes would be escaped."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +176,28 @@ def compute_changes(
     return ZoneChanges(
         (soa, *upserted.values(), *restored.values()), tuple(removed - upserted.keys() - restored.keys())
     )
+
+
+def read_weights(content: SnapshotContent) -> Weights:
+    """Return the weighted RRsets of a snapshot. Raises ValueError for an invalid variant."""
+    pages = (page for page in content.pages.values() if _VARIANTS_FIELD in page.text)
+    return _parse_weights((line for page in pages for line in page), content.header.domain)
+
+
+def update_weights(weights: Weights, diff: LineDiff, domain: Fqdn) -> Weights:
+    """Apply a diff. If it affects no weighted RRset, the result is `weights` itself. Raises ValueError."""
+    removed, added = _parse_weights(diff.removed, domain), _parse_weights(diff.added, domain)
+    if not removed and not added:
+        return weights
+    return {key: each for key, each in weights.items() if key not in removed} | added
+
+
+def _parse_weights(lines: Iterable[Line], domain: Fqdn) -> dict[RRsetKey, WeightedSet]:
+    weights = {}
+    for line in lines:
+        if _VARIANTS_FIELD in line and (variants := to_variants(HostedRecordSet.model_validate_json(line), domain)):
+            weights[variants[0].rrset.owner, variants[0].rrset.rdtype] = WeightedSet.build(variants)
+    return weights
 
 
 def _add_unique(sets: dict[RRsetKey, RRset], rrset: RRset) -> None:

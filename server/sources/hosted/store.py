@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from kube.objects import ObjectKey
@@ -16,10 +16,11 @@ from server.sources.hosted.content import (
     compute_changes,
     diff_lines,
     parse_line,
+    read_weights,
     same_synthesized_rrsets,
+    update_weights,
 )
 from server.zone.catalog import Catalog
-from server.zone.index import ZoneChanges, ZoneIndex
 from server.zone.validation import InvalidZoneError, validate_changes, validate_zone
 from server.zone.version import Zone
 from zonemodel.name import Fqdn, WireName, to_wire
@@ -124,10 +125,8 @@ class SnapshotStore:
             return previous.zone
         diff = diff_lines(previous.content, content)
         if len(diff) > _MAX_INLINE_LINES:
-            changed = await asyncio.to_thread(_apply_diff, previous.zone, content.header, diff)
-        else:
-            changed = _apply_diff(previous.zone, content.header, diff)
-        return previous.zone.next_version(*changed)
+            return await asyncio.to_thread(_apply_diff, previous.zone, content.header, diff)
+        return _apply_diff(previous.zone, content.header, diff)
 
     def _load_full(self, content: SnapshotContent) -> Zone:
         """Load a full zone, using native code if it is available."""
@@ -139,12 +138,13 @@ class SnapshotStore:
             (page.text for page in content.pages.values()),
             lambda line: content.header.with_soa_signatures(parse_line(line, domain)),
         ) or Zone(validate_zone(content.zone_data()))
+        zone.weights = read_weights(content)
         self._catalog.prepare(zone)
         return zone
 
 
-def _apply_diff(zone: Zone, header: SnapshotHeader, diff: LineDiff) -> tuple[ZoneIndex, ZoneChanges]:
-    """Apply a diff and return the new index with the RRset changes. Raises InvalidZoneError."""
+def _apply_diff(zone: Zone, header: SnapshotHeader, diff: LineDiff) -> Zone:
+    """Return the next version of a zone. Raises ValueError if it is invalid."""
 
     def get_rrset(key: RRsetKey) -> RRset | None:
         return zone.index.rrsets_at(key[0]).get(key[1])
@@ -152,4 +152,4 @@ def _apply_diff(zone: Zone, header: SnapshotHeader, diff: LineDiff) -> tuple[Zon
     changes = compute_changes(header, diff, get_rrset)
     after = zone.index.with_changes(changes)
     validate_changes(after, changes)
-    return after, changes
+    return replace(zone.next_version(after, changes), weights=update_weights(zone.weights, diff, header.domain))

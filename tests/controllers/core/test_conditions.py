@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from controllers.api.condition import RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
+from controllers.api.condition import HEALTHY_REASONS, RECORD_SET_REASONS, ZONE_CLASS_REASONS, ZONE_REASONS
 
 PAGE = (Path(__file__).parents[3] / "docs/reference/conditions.md").read_text(encoding="utf-8")
 SECTIONS = {
     title: section for title, _, section in (part.partition("\n") for part in PAGE.replace("\n## ", "\0").split("\0"))
 }
-KINDS = {"Zone": ZONE_REASONS, "RecordSet": RECORD_SET_REASONS, "ZoneClass": ZONE_CLASS_REASONS}
+KINDS: dict[str, Mapping[Any, frozenset[Any]]] = {
+    "Zone": ZONE_REASONS,
+    "RecordSet": {**RECORD_SET_REASONS, **HEALTHY_REASONS},
+    "ZoneClass": ZONE_CLASS_REASONS,
+}
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -39,6 +39,7 @@ def setup_zone_unit_controller(
     watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)
     watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(context.health.changed, lambda zone: (zone,), controller)
     watches.watch(identities, lambda change: lifecycle.zones_using_identity(change.key), controller)
     watches.watch(accounts.changed, lifecycle.zones_using_identity, controller)
     return controller

@@ -5,8 +5,12 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Final, NamedTuple
 
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
 from dns.dnssecalgs.base import GenericPrivateKey
 from dns.rdataclass import IN
 from dns.rdatatype import RdataType
@@ -66,11 +70,11 @@ class SigningKey:
     tag: int
     private: GenericPrivateKey = field(compare=False, repr=False)
 
-    def sign(self, fqdn: str, rdtype: int, records: Records, validity: Validity) -> bytes:
+    def sign(self, fqdn: str, rdtype: int, records: Records, validity: Validity, *, repeatable: bool = False) -> bytes:
         """Return the RRSIG rdata for an RRset whose owner `fqdn` is lowercase and has no trailing dot.
 
         The signed data is assembled here (RFC 4034 section 3.1.8.1), because `dns.dnssec.sign` would have to parse
-        every record first.
+        every record first. With `repeatable`, the same input gives the same signature (RFC 6979) if OpenSSL supports that.
         """
         labels = fqdn.removeprefix("*.").count(".") + 1  # A wildcard label is not counted.
         fixed_fields = _FIXED_FIELDS.pack(
@@ -79,7 +83,16 @@ class SigningKey:
         head = fixed_fields + self.origin
         record_head = to_wire(fqdn) + struct.pack("!HHI", rdtype, IN, records.ttl_s)
         wire = [record_head + len(rdata).to_bytes(2) + rdata for rdata in _canonical(rdtype, records.rdatas)]
-        return head + self.private.sign(head + b"".join(wire), deterministic=False)
+        return head + self.private.sign(head + b"".join(wire), deterministic=repeatable and _supports_rfc6979())
+
+
+@cache
+def _supports_rfc6979() -> bool:
+    try:
+        ec.ECDSA(hashes.SHA256(), deterministic_signing=True)
+    except UnsupportedAlgorithm:  # OpenSSL before 3.2, or in FIPS mode.
+        return False
+    return True
 
 
 def _canonical(rdtype: int, rdatas: Rdatas) -> Iterable[bytes]:

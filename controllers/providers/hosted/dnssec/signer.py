@@ -5,25 +5,32 @@ from __future__ import annotations
 import asyncio
 from base64 import b64encode
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from dns.dnssecalgs.base import GenericPrivateKey
 
+from controllers.api.routing import ROUTED_TYPES
 from controllers.providers.hosted.dnssec.denial import NSEC3_PARAMETERS, Nsec3Chain, NsecChain
 from controllers.providers.hosted.dnssec.keys import ClockMargin, Key, KeyRing, KeyState, Role, ds_record
 from controllers.providers.hosted.dnssec.rrsig import Rdatas, Records, SignatureFields, SigningKey, Validity
 from controllers.providers.hosted.parameters import ZoneHeader
-from controllers.providers.hosted.zoneunit.snapshot import DerivedEntries, RecordKey, SnapshotEntries, changed_keys
-from zonemodel.hosted_zone import SIGNER_TYPES
+from controllers.providers.hosted.zoneunit.snapshot import (
+    DerivedEntries,
+    RecordKey,
+    SnapshotEntries,
+    SnapshotEntry,
+    changed_keys,
+)
+from zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet, Variant
 from zonemodel.model import encode_canonical
 from zonemodel.name import APEX, OwnerName, WireName, ancestors, owner_fqdn, to_wire
 from zonemodel.rdtype import CDNSKEY, CDS, DNSKEY, DS, NS, NSEC3PARAM, RRSIG, SOA
 from zonemodel.records import encode_bodies
 from zonemodel.records.rdata import parse_rdata
 from zonemodel.rrset import RRset
-from zonemodel.snapshot import Snapshot, apex_soa, name_server_addresses, page_index, rrsets
+from zonemodel.snapshot import Snapshot, apex_soa, encode_values, name_server_addresses, page_index, rrsets
 
 MAX_DNSKEY_TTL_S: Final = 3600
 CLOCK_SKEW_S: Final = 3600
@@ -196,13 +203,15 @@ class ZoneSigner:
 
     async def sign(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Call `update`, in a thread if it may take long."""
-        is_small_edit = (
-            self._updated_s <= now_s < self.refresh_s
-            and len(changed_keys(self._unsigned, entries)) <= MAX_INLINE_CHANGES
-        )
+        is_small_edit = self._updated_s <= now_s < self.refresh_s and self._count_changes(entries) <= MAX_INLINE_CHANGES
         if is_small_edit:
             return self.update(entries, now_s)
         return await asyncio.to_thread(self.update, entries, now_s)
+
+    def _count_changes(self, entries: SnapshotEntries) -> int:
+        """Return the number of changed record sets and of their variants."""
+        changed = changed_keys(self._unsigned, entries)
+        return len(changed) + sum(len(entries[key].record.variants or ()) for key in changed if key in entries)
 
     def update(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Return `entries` plus a WireEntry for each generated record set, except the SOA's signatures."""
@@ -234,6 +243,8 @@ class ZoneSigner:
                 self._set_rrset(name, rdtype, self._header_records.get((name, rdtype)))
             else:
                 self._set_rrset(name, rdtype, Records(entry.record.ttl, encode_bodies(entry.record)))
+                if entry.record.variants:  # They can change while the RRset stays the same.
+                    self._changed_types.setdefault(name, set())
         self._unsigned = entries
 
     def _mark_names_below_changed_delegations(self) -> None:
@@ -293,6 +304,32 @@ class ZoneSigner:
         self._signatures.replace(name, rdatas)
         # Name servers give each signature the TTL of the RRset that it covers.
         self._emit(name, RRSIG, Records(0, rdatas) if rdatas else None)
+        for record_type in ROUTED_TYPES:
+            entry = self._unsigned.get(RecordKey(name, record_type))
+            if entry is not None and entry.record.variants:
+                self._changed_entries[entry.key] = self._sign_variants(fqdn, entry.record, rdatas)
+
+    def _sign_variants(self, fqdn: str, record: HostedRecordSet, signatures: Rdatas) -> SnapshotEntry:
+        """Sign each variant with the keys and validity of the record set's own signatures among `signatures`.
+
+        The variants are thereby renewed and rolled over with the record set. Signing is repeatable, so they need no state
+        to stay the same after a restart.
+        """
+        rdtype = record.type.code
+        keys = {(key.algorithm, key.tag): key for key in self.config.zsks}
+        own = [fields for fields in map(SignatureFields.parse, signatures) if fields.type_covered == rdtype]
+
+        def sign(variant: Variant) -> Iterator[str]:
+            records = Records(record.ttl, encode_values(record.type, variant.values))
+            for fields in own:
+                key, validity = (
+                    keys[fields.algorithm, fields.key_tag],
+                    Validity(fields.inception_s, fields.expiration_s),
+                )
+                yield b64encode(key.sign(fqdn, rdtype, records, validity, repeatable=True)).decode()
+
+        signed = record.with_signatures(tuple(sign(variant)) or None for variant in record.variants or ())
+        return SnapshotEntry.from_record(signed)
 
     def _staggered_validity(self, name: str, now_s: int) -> Validity:
         """Spread expirations over the last quarter of the validity, so that a zone is refreshed in small batches."""

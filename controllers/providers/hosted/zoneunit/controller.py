@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, Reason, condition_false
 from controllers.api.group import HOSTED_ZONES, ZONE_UNITS
+from controllers.api.routing import WeightedRouting
 from controllers.api.server_group import SERVER_GROUP_FIELD
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.client import NetworkDnsClient
@@ -30,12 +31,19 @@ from controllers.providers.hosted.zoneunit.publisher import (
     ZoneCache,
 )
 from controllers.providers.hosted.zoneunit.serial import supersedes
-from controllers.providers.hosted.zoneunit.snapshot import NO_REVISION, DesiredRecordSets, SnapshotHistory
+from controllers.providers.hosted.zoneunit.snapshot import (
+    NO_REVISION,
+    DesiredRecordSet,
+    DesiredRecordSets,
+    SnapshotHistory,
+    build_desired,
+)
 from controllers.providers.hosted.zoneunit.status import (
     RolloutStatus,
     build_item_results,
     build_zone_result,
     compute_rollout,
+    warn_about_weights,
 )
 from controllers.providers.hosted.zoneunit.view import (
     HostedInformers,
@@ -53,6 +61,7 @@ from controllers.providers.hosted.zoneunit.view import (
 from controllers.providers.hosted.zoneunit.withdrawal import PublishedState, WithdrawalObserver
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
 from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.reporter import MAX_COOLDOWN_S, MIN_REQUEUE_S, StatusReporter
 from controllers.providers.shared.status import StatusDelay
@@ -63,6 +72,7 @@ from kube.client import Client
 from kube.informer import Change
 from kube.mutation_cache import MutationCache
 from kube.objects import ObjectKey, ObjectReference
+from zonemodel.name import Fqdn
 
 CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"
@@ -70,6 +80,9 @@ RETAINED: Final = "HostedZoneRetained"
 DELETION_POLL_S: Final = 5.0
 CHANGING_GROUP: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Removing the zone from a server group that its ZoneClass does not name."
+)
+_ITEM_CODEC: Final = ItemCodec(
+    WeightedRouting, build_desired, lambda item, error: replace(item, entry=None, error=error)
 )
 
 
@@ -110,6 +123,7 @@ class ZoneUnitReconciler:
         delays_s = {StatusDelay.PENDING: intervals.pending_s, StatusDelay.OUTAGE: intervals.outage_s}
         self._reporter = StatusReporter(context, delays_s, partial(ObjectReference.from_key, HOSTED_ZONES))
         self._caches: dict[ObjectKey, ZoneCache] = {}
+        self._health: dict[ObjectKey, ZoneHealth[DesiredRecordSet]] = {}
         self._withdrawals = WithdrawalObserver(scheduler)
         self.served = ServedZoneMonitor(NetworkDnsClient(), context.wall_clock, intervals.served_check_s)
 
@@ -129,6 +143,7 @@ class ZoneUnitReconciler:
         match decision.action:
             case PublishAction.IGNORE:
                 self._caches.pop(key, None)
+                self._stop_health_checks(key)
                 self._aliases.forget(key)
                 self._dnssec.forget(key)
                 self.served.forget(key)
@@ -175,7 +190,8 @@ class ZoneUnitReconciler:
         if decision.action is PublishAction.SERVE or view.manifest is not None:
             await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
 
-        items = self._aliases.apply(AliasPolicy.build(main, decision, view.group), state.items.get_items(view.parts))
+        items = self._select_healthy(view, main, state.items.get_items(view.parts))
+        items = self._aliases.apply(AliasPolicy.build(main, decision, view.group), items)
         keys = await self._dnssec.prepare(view, main, decision, state.history)
         signing, items = (keys.signing, keys.reject_reserved(items)) if keys else (Signing(), items)
         signed_before = signing.published
@@ -215,14 +231,31 @@ class ZoneUnitReconciler:
             waits_s += [self._intervals.rejection_retry_s, await self._renew_signatures(view.key)]
         return self._reporter.requeue_after(view.key, self._intervals.resync_s, *waits_s)
 
+    def _select_healthy(
+        self, view: HostedView, main: ZoneUnit, items: tuple[DesiredRecordSets, ...]
+    ) -> tuple[DesiredRecordSets, ...]:
+        if view.key not in self._health:
+            self._health[view.key] = ZoneHealth(view.key, self._context.health, self._context.recorder, _ITEM_CODEC)
+        statuses = map(self._reporter.get_status, view.parts)
+        return self._health[view.key].select(items, Fqdn(main.spec.zone.domain_name), statuses)
+
+    def _stop_health_checks(self, key: ObjectKey) -> None:
+        if (health := self._health.pop(key, None)) is not None:
+            health.close()
+
     async def _report(self, view: HostedView, main: ZoneUnit, outcome: _Outcome) -> None:
         """Write the status of the zone, its RecordSets and its withdrawals."""
         decision, publication = outcome.decision, outcome.publication
         history, rollout = outcome.history, outcome.rollout
-        results = build_item_results(outcome.items, publication, history, rollout, decision)
+        health = self._health[view.key]
+        results = health.with_health(build_item_results(outcome.items, publication, history, rollout, decision))
+        if decision.header is not None and decision.header.transfer.allow:
+            results = warn_about_weights(outcome.items, results, self._caches[view.key].weighted_names)
         zone = build_zone_result(view.key, publication, history, rollout, decision)
 
-        published = PublishedState(decision.header, history, rollout, publication.manifest, decision.unknown_ttl_s)
+        published = PublishedState(
+            decision.header, history, rollout, publication.manifest, decision.unknown_ttl_s, health.standby_values
+        )
         previous = self._reporter.get_status(main).withdrawals
         withdrawals = self._withdrawals.observe(view, main, published, previous, self._context.wall_clock())
         zone = replace(zone, withdrawals=withdrawals)
@@ -277,6 +310,7 @@ class ZoneUnitReconciler:
         if view.manifest is not None or view.pages:
             return Requeue(DELETION_POLL_S)
         self._caches.pop(view.key, None)
+        self._stop_health_checks(view.key)
         self._aliases.forget(view.key)
         self._withdrawals.forget(view)
         await send_patches(self._kube, self._reporter.finalize(view.key, view.parts))
@@ -328,6 +362,7 @@ def setup_zone_unit_controller(
     watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
     watches.watch(context.informers.providers, keys.zones_for_provider, controller)
     watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(context.health.changed, lambda zone: (zone,), controller)
     watches.watch(probed, lambda zone: (zone,), controller)
     watches.watch(reconciler.served.changed, lambda zone: (zone,), controller)
     watches.watch(dnssec.parents.checked, lambda zone: (zone,), controller)

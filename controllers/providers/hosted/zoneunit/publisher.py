@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from itertools import repeat
 from typing import Final
 
 import structlog
@@ -33,10 +34,12 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
     DesiredRecordSet,
     DesiredRecordSets,
+    NameCache,
     SnapshotEntries,
     SnapshotEntry,
     SnapshotHistory,
     build_desired,
+    weighted_name,
 )
 from controllers.providers.hosted.zoneunit.ttl_history import build_annotations
 from controllers.providers.hosted.zoneunit.view import (
@@ -134,6 +137,7 @@ class ZoneCache:
 
     items: ItemCache[DesiredRecordSet] = field(default_factory=lambda: ItemCache(build_desired))
     cname_replacements: CnameReplacementFinder = field(default_factory=CnameReplacementFinder)
+    weighted_names: NameCache = field(default_factory=lambda: NameCache(weighted_name))
     content: ContentCache | None = None
     layout: SnapshotLayout | None = None
     history: SnapshotHistory | None = None
@@ -363,7 +367,8 @@ class SnapshotPublisher:
     async def _fetch_entries(self, history: SnapshotHistory, manifest: ManifestObject, signing: Signing) -> None:
         """Load the entries of a manifest's snapshot into `history`. `signing` gets the signatures to reuse."""
         snapshot = await self._writer.fetch_snapshot(manifest)
-        found = (SnapshotEntry.from_record(record) for record in snapshot.record_sets if not record.wire)
+        unsigned = (record.with_signatures(repeat(None)) for record in snapshot.record_sets if not record.wire)
+        found = map(SnapshotEntry.from_record, unsigned)
         entries = {entry.key: entry for entry in found}
         if isinstance(snapshot, DamagedSnapshot):
             history.salvaged = entries

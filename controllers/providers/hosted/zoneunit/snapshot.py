@@ -8,9 +8,10 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult
+from controllers.api.routing import ROUTING, WeightedRouting, build_policy, parse_routing
 from controllers.api.zone_unit import UnitRecordSet
 from kube.objects import ObjectKey, ObjectMeta
-from zonemodel.hosted_zone import HostedRecordSet
+from zonemodel.hosted_zone import HostedRecordSet, Variant
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, to_wire, validate_name_length
 from zonemodel.records import RecordType, body_field, encode_bodies
@@ -78,6 +79,11 @@ class NameCache:
         return {name for item in items if (name := self._select(item))}
 
 
+def weighted_name(item: DesiredRecordSet) -> str | None:
+    """Return the name of an item that is published with weights."""
+    return item.source.name if item.entry is not None and item.entry.record.variants else None
+
+
 def stored_bytes(json: bytes) -> int:
     """Return the size of JSON in etcd. kube-apiserver writes `<`, `>`, `&`, U+2028 and U+2029 as six-byte escapes."""
     one_byte = json.count(b"<") + json.count(b">") + json.count(b"&")
@@ -110,10 +116,28 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
         return invalid(f"{body_key}: must fit in {MAX_ANSWER_OCTETS} octets of a DNS message, got {octets}")
     if name_error := validate_name_length(OwnerName(source.name), domain):
         return invalid(name_error)
-    entry = SnapshotEntry.from_record(record)
+    try:
+        entry = SnapshotEntry.from_record(_with_weights(record, source))
+    except ValueError as error:
+        return invalid(str(error))
     if (size_bytes := stored_bytes(entry.json)) > MAX_ENTRY_BYTES:
         return invalid(f"{body_key}: must fit in {MAX_ENTRY_BYTES} bytes of JSON, got {size_bytes}")
     return DesiredRecordSet(source, source.key, record_key, entry)
+
+
+def _with_weights(record: HostedRecordSet, source: UnitRecordSet) -> HostedRecordSet:
+    """Add the variants of `options.routing.weighted`. Raises ValueError with a path relative to spec."""
+    payload = (source.options or {}).get(ROUTING)
+    if not payload:
+        return record
+    policy = build_policy(source.type, source, parse_routing(WeightedRouting, payload))
+    if not policy.variants:
+        return record
+    members = [each for each in policy.variants if each.weight] or policy.variants  # If all are 0, they count as equal.
+    variants = tuple(Variant(weight=each.weight or 1, values=each.values) for each in members)
+    # Secondaries get the body, so it must not have the values that a weight of 0 has drained.
+    body = {source.type.field: source.type.model.build_body(policy.primaries)}
+    return record.model_copy(update={**body, "variants": variants if len(variants) > 1 else None})
 
 
 SnapshotEntries = Mapping[RecordKey, SnapshotEntry]

@@ -6,7 +6,7 @@ A record is Programmed when all live name servers, and at least `minReadyServers
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.api.condition import PROGRAMMED, ConditionResult, ConditionStatus, Reason, condition_false
@@ -17,8 +17,10 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     NO_REVISION,
     DesiredRecordSet,
     DesiredRecordSets,
+    NameCache,
     SnapshotHistory,
     changed_keys,
+    weighted_name,
 )
 from controllers.providers.hosted.zoneunit.view import ManifestObject, PublishAction, PublishDecision
 from controllers.providers.shared.dangling import DANGLING_TARGET
@@ -129,6 +131,11 @@ CNAME_AT_NAME_SERVER: Final = invalid_item_result(
 TOO_MANY_TYPES: Final = invalid_item_result(
     f"type: a name can have at most {MAX_TYPES_PER_NAME} record types; delete some of its RecordSets"
 )
+WEIGHTS_NOT_TRANSFERRED: Final = ConditionResult(
+    ConditionStatus.TRUE,
+    Reason.ACCEPTED,
+    "Zone transfers do not carry weights. Secondaries answer with all healthy addresses, or with one CNAME target.",
+)
 SERVED: Final = ItemResult(PROGRAMMED)
 DELETED: Final = ItemResult(PENDING, deleted=True)
 
@@ -154,6 +161,20 @@ def build_item_results(
         if pending is not None and pending.isdisjoint(names) and dispositions.count(Disposition.SERVED) == len(items)
         else [evaluator.evaluate(item, disposition) for item, disposition in zip(items, dispositions, strict=True)]
         for items, dispositions, names in zip(parts, content.dispositions, content.names, strict=True)
+    ]
+
+
+def warn_about_weights(
+    parts: tuple[DesiredRecordSets, ...], results: Sequence[Sequence[ItemResult]], weighted_names: NameCache
+) -> list[Sequence[ItemResult]]:
+    """Add a warning to the results of the weighted RecordSets, for a zone that has secondaries."""
+
+    def warn(item: DesiredRecordSet, result: ItemResult) -> ItemResult:
+        return replace(result, accepted=WEIGHTS_NOT_TRANSFERRED) if weighted_name(item) else result
+
+    return [
+        list(map(warn, items, part_results)) if names else part_results
+        for items, part_results, names in zip(parts, results, weighted_names.get(parts), strict=True)
     ]
 
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 import secrets
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Final
 
@@ -38,6 +38,9 @@ from zonemodel.records import RecordType
 MAX_CNAME_CHAIN: Final = 16
 WILDCARD_PROBE_LABEL: Final = "nonexistent-wildcard-probe"
 
+Standby = Mapping[tuple[str, RecordType], Sequence[str]]
+"""Unhealthy and backup values, by name and type. They return without an edit, so they do not count as withdrawn."""
+
 
 @dataclass(frozen=True, slots=True)
 class PublishedZone:
@@ -49,6 +52,7 @@ class PublishedZone:
     tree: NameTree
     hint_ttls_s: Mapping[tuple[str | None, str], int]
     """TTLs by name and address. A hint applies to its target, and to its owner with or without a service prefix."""
+    standby: Standby = field(default_factory=dict)
 
     @classmethod
     def build(cls, domain: Fqdn, entries: SnapshotEntries, servers: tuple[NameServer, ...]) -> PublishedZone:
@@ -76,26 +80,42 @@ class PublishedZone:
         return max(ttls_s, default=None)
 
     def _resolve(self, name: str, record_type: RecordType, address: str) -> int | None:
-        ttl_s = 0
+        # A CNAME with routing has several targets, so each step is a set of names, with the largest TTL on the way there.
+        ttls_s = {name: 0}
+        found_s: list[int] = []
         for _ in range(MAX_CNAME_CHAIN):
-            source = self.tree.matching_owner(name)
-            if hinted := self.hint_ttls_s.keys() & {(name, address), (source or name, address)}:
-                return max(ttl_s, *(self.hint_ttls_s[each] for each in hinted))
-            if source is None:
-                return None
-            record = self._get_record(source, record_type)
-            if record is not None and address in record_addresses(record):
-                return max(ttl_s, record.ttl)
-            if address in self.hosts.get(OwnerName(source), ()):
-                return ttl_s
-            alias = self._get_record(source, RecordType.CNAME)
-            if alias is None or alias.cname is None:
-                return None
-            target = relative_to(Fqdn(alias.cname.target), self.domain)
-            if target is None:
-                return None
-            ttl_s, name = max(ttl_s, alias.ttl), target
-        return None
+            targets: dict[str, int] = {}
+            for each, ttl_s in ttls_s.items():
+                if (own_ttl_s := self._own_ttl(each, record_type, address)) is not None:
+                    found_s.append(max(ttl_s, own_ttl_s))
+                    continue
+                for target, alias_ttl_s in self._cname_targets(each):
+                    targets[target] = max(ttl_s, alias_ttl_s, targets.get(target, 0))
+            ttls_s = targets
+        return max(found_s, default=None)
+
+    def _own_ttl(self, name: str, record_type: RecordType, address: str) -> int | None:
+        """Return the TTL with which a name leads to an address without a CNAME, or None if it does not."""
+        source = self.tree.matching_owner(name)
+        if hinted := self.hint_ttls_s.keys() & {(name, address), (source or name, address)}:
+            return max(self.hint_ttls_s[each] for each in hinted)
+        if source is None:
+            return None
+        record = self._get_record(source, record_type)
+        if record is not None and address in (*record_addresses(record), *self.standby.get((source, record_type), ())):
+            return record.ttl
+        return 0 if address in self.hosts.get(OwnerName(source), ()) else None
+
+    def _cname_targets(self, name: str) -> Iterator[tuple[str, int]]:
+        """Yield each in-zone target that a name's CNAME can have, with the CNAME's TTL."""
+        source = self.tree.matching_owner(name)
+        alias = self._get_record(source, RecordType.CNAME) if source is not None else None
+        if alias is None or alias.cname is None:
+            return
+        weighted = (variant.values[0] for variant in alias.variants or ())
+        for each in (alias.cname.target, *weighted, *self.standby.get((alias.name, RecordType.CNAME), ())):
+            if (target := relative_to(Fqdn(each), self.domain)) is not None:
+                yield target, alias.ttl
 
     def _get_record(self, owner: str, record_type: RecordType) -> HostedRecordSet | None:
         entry = self.entries.get(RecordKey(OwnerName(owner), record_type))
@@ -114,6 +134,7 @@ class PublishedState:
     rollout: RolloutStatus
     manifest: ManifestObject | None
     unknown_ttl_s: int
+    get_standby: Callable[[], Standby] = dict
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,7 +231,7 @@ class WithdrawalObserver:
         if cached is None or cached.zone.entries is not entries or cached.header != header:
             zone = PublishedZone.build(domain, entries, header.name_servers)
             cached = self._zones[key] = _IndexedSnapshot(header, zone)
-        return cached.zone
+        return replace(cached.zone, standby=published.get_standby())
 
     def _removed_claims(
         self, zone: ObjectKey, ttls_s: Mapping[str, int | None], rollout: RolloutStatus, *, snapshot_known: bool

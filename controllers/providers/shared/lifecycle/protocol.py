@@ -13,6 +13,7 @@ from typing import Any, Protocol
 from controllers.api.condition import ConditionResult, Reason
 from controllers.api.meta import ApiObject
 from controllers.api.replacement import involves_cname
+from controllers.api.routing import Routing
 from controllers.api.zone_unit import UnitRecordSet, UnitZone
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy
 from controllers.providers.shared.lifecycle.errors import ProviderError
@@ -205,6 +206,7 @@ class ApiProvider:
         mismatch_reason: The reason to report if a zone that was not adopted stops matching its Zone.
         caches_zone: Read the zone itself once per resync instead of in every reconcile.
         checks_type_conflicts: Report conflicting types from the listing, instead of leaving that to the service.
+        routing: The model of `options.routing`. The lifecycle implements `healthCheck` and `backup`, and the codec the rest.
     """
 
     name: str
@@ -222,3 +224,4 @@ class ApiProvider:
     mismatch_reason: Reason = Reason.EXTERNAL_RESOURCE_MISMATCH
     caches_zone: bool = False
     checks_type_conflicts: bool = True
+    routing: type[Routing] = Routing

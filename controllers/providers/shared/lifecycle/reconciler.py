@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
 import structlog
 
 from controllers.api.group import RECONCILE_REQUEST
-from controllers.api.zone_unit import ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.providercontract.conversion_queue import CONVERSION_PENDING
 from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.health.answer import without_checks
+from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.lifecycle.access import Access, resolve_access
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
 from controllers.providers.shared.lifecycle.errors import RequestDelayedError
 from controllers.providers.shared.lifecycle.events import ZoneEvents
+from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.steps import Report, Steps, ZoneMemory
 from controllers.providers.shared.lifecycle.store import SendPatches, StatusStore, read_saved_class, read_stored_zone
@@ -27,6 +30,7 @@ from controllers.providers.shared.view import ItemCache, ZoneUnitPhase, ZoneUnit
 from controllers.runtime.controller import Requeue
 from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
+from zonemodel.name import Fqdn
 
 RESYNC_JITTER: Final = 0.1
 """Resyncs are up to this fraction late, which spreads out the zones that a restart reconciles together."""
@@ -46,6 +50,7 @@ class _Schedule:
     """
 
     memory: ZoneMemory
+    health: ZoneHealth[Item]
     inputs: object = None
     due: float = 0.0
     failures: int = 0
@@ -81,7 +86,7 @@ class Lifecycle:
         phase = determine_phase(view, self._context.binding)
         resync = Requeue(self._provider.intervals.resync_s)
         if phase is ZoneUnitPhase.IGNORE:
-            self._schedules.pop(key, None)
+            self._drop_schedule(key)
             self._reporter.forget_zone(key)
             return None
         if phase is ZoneUnitPhase.WAIT or view.stored_class is CONVERSION_PENDING:
@@ -96,7 +101,7 @@ class Lifecycle:
             return resync  # the identity's controller enqueues the zone when it is done
         # Most reconciles are triggered by this controller's own status writes, and must not cost a request.
         wait_s = schedule.due - self._context.now()
-        if wait_s > 0 and schedule.inputs == self._inputs(view, access):
+        if wait_s > 0 and schedule.inputs == self._inputs(view, access, schedule.health.revision):
             return Requeue(wait_s)
         try:
             return await self._run(view, view.main, access, schedule)
@@ -110,7 +115,8 @@ class Lifecycle:
             schedule.request = request
             schedule.memory.backoff.retry_now()
 
-        steps = self._create_steps(view, main, access, schedule.memory)
+        steps = self._create_steps(view, main, access, schedule)
+        health_revision = schedule.health.revision  # A change during the requests below needs another reconcile.
         report = await (steps.finalize() if main.deleting else steps.sync())
         if report is None:
             await self._remove_finalizers(view)
@@ -119,7 +125,7 @@ class Lifecycle:
         await self._send(self._reporter.finalize_drained(view.parts))
 
         requeue = self._reporter.requeue_after(view.key, self._next_wait_s(view.key, report, schedule))
-        schedule.inputs = self._inputs(view, access)
+        schedule.inputs = self._inputs(view, access, health_revision)
         schedule.due = self._context.now() + requeue.after_s
         return requeue
 
@@ -131,20 +137,24 @@ class Lifecycle:
         schedule.identity = access.settings.identity if access.settings is not None else None
         return access
 
-    def _create_steps(self, view: ZoneUnitView, main: ZoneUnit, access: Access, memory: ZoneMemory) -> Steps:
-        items = memory.items.get_items(view.parts)
-        store = StatusStore(view, items, self._provider.state_format, self._reporter, self._send)
+    def _create_steps(self, view: ZoneUnitView, main: ZoneUnit, access: Access, schedule: _Schedule) -> Steps:
+        memory, domain = schedule.memory, Fqdn(main.spec.zone.domain_name)
+        statuses = map(self._reporter.get_status, view.parts)
+        items = schedule.health.select(memory.items.get_items(view.parts), domain, statuses)
+        store = StatusStore(
+            view, items, self._provider.state_format, self._reporter, self._send, schedule.health.health_of
+        )
         store.saved_class = access.settings.saved if access.settings is not None else None
         events = ZoneEvents(self._context.recorder, view.key)
         acquire = partial(self._owners.acquire, main)
         return Steps(self._provider, main, access, store, memory, events, acquire, self._context.now)
 
-    def _inputs(self, view: ZoneUnitView, access: Access) -> object:
-        """Return a value that changes with anything in Kubernetes that affects the zone's reconcile."""
+    def _inputs(self, view: ZoneUnitView, access: Access, health_revision: int) -> object:
+        """Return a value that changes with anything outside the provider that affects the zone's reconcile."""
         parts = [(part.meta.uid, part.meta.generation, part.deleting) for part in view.parts]
         statuses = [self._reporter.get_status(part) for part in view.parts]
         request = view.parts[0].meta.annotations.get(RECONCILE_REQUEST)
-        return parts, statuses, request, access
+        return parts, statuses, request, access, health_revision
 
     def _next_wait_s(self, key: ObjectKey, report: Report, schedule: _Schedule) -> float:
         failure = report.failure
@@ -165,14 +175,30 @@ class Lifecycle:
 
     async def _remove_finalizers(self, view: ZoneUnitView) -> None:
         await self._send(self._reporter.finalize(view.key, view.parts))
-        self._schedules.pop(view.key, None)
+        self._drop_schedule(view.key)
+
+    def _drop_schedule(self, key: ObjectKey) -> None:
+        if (schedule := self._schedules.pop(key, None)) is not None:
+            schedule.health.close()
 
     def _get_schedule(self, key: ObjectKey) -> _Schedule:
         if key not in self._schedules:
-            items = ItemCache(self._provider.codec.convert)
-            self._schedules[key] = _Schedule(ZoneMemory(items, ChangeBackoff(self._provider, self._context.now)))
+            provider, context = self._provider, self._context
+            memory = ZoneMemory(ItemCache(self._convert_declared), ChangeBackoff(provider, context.now))
+            codec = ItemCodec(provider.routing, provider.codec.convert, _reject)
+            self._schedules[key] = _Schedule(memory, ZoneHealth(key, context.health, context.recorder, codec))
         return self._schedules[key]
+
+    def _convert_declared(self, source: UnitRecordSet, domain: Fqdn) -> Item:
+        """Convert an item as if all of its values were healthy, so that no codec needs to know about health checks."""
+        plain = without_checks(source)
+        item = self._provider.codec.convert(plain, domain)
+        return item if plain is source else replace(item, source=source)
 
     def _saved_zone_id(self, unit: ZoneUnit) -> str | None:
         # Not `get_status`: given a newer object than a running reconcile's, it would discard that reconcile's cached write.
         return self._provider.state_format.load_zone(read_stored_zone(unit.status)).zone_id
+
+
+def _reject(item: Item, error: str) -> Item:
+    return replace(item, desired=None, error=error)

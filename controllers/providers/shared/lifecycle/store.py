@@ -17,12 +17,13 @@ from controllers.api.condition import (
     condition_false,
     find_condition,
 )
+from controllers.api.routing import read_health
 from controllers.api.zone_unit import PrivateProviderData, ZoneUnitStatus
 from controllers.providers.shared.lifecycle.access import ZONE_PROPAGATED_REASONS, SavedClass
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
 from controllers.providers.shared.lifecycle.state import RecordSetState, StateFormat, Stored, StoredZone, ZoneState
 from controllers.providers.shared.reporter import StatusReporter
-from controllers.providers.shared.status import ItemResult, ProviderFields, ZoneResult, invalid_item_result
+from controllers.providers.shared.status import ItemHealth, ItemResult, ProviderFields, ZoneResult, invalid_item_result
 from controllers.providers.shared.view import ZoneUnitView
 from controllers.runtime.writes import PatchSequence
 from kube.objects import ObjectKey
@@ -80,7 +81,9 @@ class StatusStore:
         state_format: StateFormat,
         reporter: StatusReporter,
         send: SendPatches,
+        health_of: Callable[[ObjectKey], ItemHealth | None],
     ) -> None:
+        self._health_of = health_of
         self._view = view
         self._items_by_part = items_by_part
         self._format = state_format
@@ -108,7 +111,11 @@ class StatusStore:
         """Return whether the item's records were in sync when they were last observed."""
         condition = self.last_condition(item)
         # Deleting a RecordSet does not change its item's generation.
-        return condition is not None and condition.status is ConditionStatus.TRUE and not item.deleting
+        if condition is None or condition.status is not ConditionStatus.TRUE or item.deleting:
+            return False
+        # Neither does a health check that selects other values. The resulting difference is not drift.
+        health = self._health_of(item.key)
+        return health is None or _served_values(health.data) == _served_values(self._stored(item).data)
 
     def observe_zone(self, zone: RemoteZone) -> None:
         """Publish the zone's name servers and data with the next write."""
@@ -159,7 +166,13 @@ class StatusStore:
         # A terminating RecordSet need not be valid; it reports what delays its deletion.
         if item.error and not item.deleting:
             return replace(invalid_item_result(item.error), data=stored.data, state=stored.state)
-        return ItemResult(result.condition, accepted, result.deleted, stored.data, stored.state)
+        return ItemResult(
+            result.condition, accepted, result.deleted, stored.data, stored.state, self._health_of(item.key)
+        )
+
+
+def _served_values(data: ProviderFields) -> list[str]:
+    return [each.value for each in read_health(data) if each.served]
 
 
 def _item_acceptance(zone: ConditionResult) -> ConditionResult:

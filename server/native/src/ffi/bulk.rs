@@ -13,6 +13,7 @@ use crate::name::is_within;
 use crate::table::builder::ZoneBuilder;
 use crate::table::nodes::{put_rrset, Node, RRset};
 use crate::table::rcu::lock;
+use crate::table::weights::{Variant, WeightedSet, Weights};
 use crate::table::zone::{Editor, Zone};
 use crate::zonefile::{self, message, snapshot, OwnedRecord, Record, SYNTHESIZED};
 
@@ -31,6 +32,22 @@ type Loaded = (BulkZone, Vec<Vec<u8>>);
 
 fn finish(builder: ZoneBuilder, origin: Option<Vec<u8>>) -> Option<Loaded> {
     builder.finish(origin).map(|(zone, corrected)| (BulkZone(zone.into()), corrected))
+}
+
+fn invalid_rrset(owner: &[u8], rdtype: u16) -> PyErr {
+    PyValueError::new_err(format!("invalid RRset of type {rdtype} at {}", owner.escape_ascii()))
+}
+
+/// Encodes the RRsets of one name as the data of a node.
+fn encode_rrsets(owner: &[u8], mut rrsets: NodeRRsets<'_>) -> PyResult<Vec<u8>> {
+    let mut data = Vec::new();
+    rrsets.sort_by_key(|rrset| rrset.0);
+    for (rdtype, ttl_s, rdatas) in rrsets {
+        let rdatas: Vec<Bound<'_, PyBytes>> = rdatas.extract()?;
+        put_rrset(&mut data, rdtype, ttl_s, rdatas.iter().map(|rdata| rdata.as_bytes()))
+            .ok_or_else(|| invalid_rrset(owner, rdtype))?;
+    }
+    Ok(data)
 }
 
 /// Reads up to `count` records of a message, stopping at an uncommon one. Also returns the next position.
@@ -89,16 +106,12 @@ impl BulkZone {
     fn with_owners(&self, owners: Vec<(Bound<'_, PyBytes>, NodeRRsets<'_>)>) -> PyResult<Self> {
         catch_panic(|| {
             let mut editor = Editor::new((*self.0).clone());
-            for (owner, mut rrsets) in owners {
-                let mut data = Vec::new();
-                rrsets.sort_by_key(|rrset| rrset.0);
-                for (rdtype, ttl_s, rdatas) in rrsets {
-                    let rdatas: Vec<Bound<'_, PyBytes>> = rdatas.extract()?;
-                    put_rrset(&mut data, rdtype, ttl_s, rdatas.iter().map(|rdata| rdata.as_bytes()))
-                        .filter(|()| is_within(owner.as_bytes(), &self.0.apex))
-                        .ok_or_else(|| PyValueError::new_err(format!("invalid RRset of type {rdtype} at {owner}")))?;
+            for (owner, rrsets) in owners {
+                let owner = owner.as_bytes();
+                if let Some((rdtype, ..)) = rrsets.first().filter(|_| !is_within(owner, &self.0.apex)) {
+                    return Err(invalid_rrset(owner, *rdtype));
                 }
-                editor.replace(owner.as_bytes(), &data);
+                editor.replace(owner, &encode_rrsets(owner, rrsets)?);
             }
             Ok(BulkZone(editor.finish().into()))
         })
@@ -135,6 +148,29 @@ impl BulkZone {
 
     fn predecessor(&self, parameters: &[u8], name: &[u8]) -> PyResult<Option<&[u8]>> {
         catch_panic(|| Ok(self.0.chains.get(parameters).and_then(|chain| chain.predecessor(&self.0.apex, name))))
+    }
+}
+
+/// The weighted RRsets of one version of a zone.
+#[pyclass(frozen)]
+pub struct ZoneWeights(pub Arc<Weights>);
+
+/// (sum of the weights so far, the RRset and its signatures)
+type VariantTuple<'py> = (u32, NodeRRsets<'py>);
+
+#[pymethods]
+impl ZoneWeights {
+    #[new]
+    fn new(sets: Vec<(Vec<u8>, u16, Vec<VariantTuple<'_>>)>) -> PyResult<Self> {
+        catch_panic(|| {
+            let mut encoded = Vec::new();
+            for (owner, rdtype, variants) in sets {
+                let encode = |(end, rrsets)| Ok(Variant { end, data: encode_rrsets(&owner, rrsets)?.into() });
+                let variants = variants.into_iter().map(encode).collect::<PyResult<_>>()?;
+                encoded.push(WeightedSet { owner: owner.into(), rdtype, variants });
+            }
+            Ok(ZoneWeights(Weights::new(encoded).into()))
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-use crate::ffi::bulk::BulkZone;
+use crate::ffi::bulk::{BulkZone, ZoneWeights};
 use crate::ffi::catch_panic;
 use crate::query::cookie::{Client, Cookies, SECRET_LEN};
 use crate::query::matcher::{ErrorResponse, Matcher, Policy, QtypeIndex, CAPACITY};
@@ -87,14 +87,22 @@ impl Tables {
     }
 
     /// Publishes a zone version. Without content, the zone answers SERVFAIL.
-    fn put(&self, py: Python<'_>, apex: &[u8], content: Option<&BulkZone>) -> PyResult<()> {
+    #[pyo3(signature = (apex, content, weights = None))]
+    fn put(
+        &self,
+        py: Python<'_>,
+        apex: &[u8],
+        content: Option<&BulkZone>,
+        weights: Option<&ZoneWeights>,
+    ) -> PyResult<()> {
         self.publish(py, |catalog| {
             let counters = catalog.get(apex).map_or_else(
                 || new_counters(self.threads, self.shared.policy.qtypes.count()),
                 |zone| Arc::clone(&zone.counters),
             );
             let content = content.map(|zone| Arc::clone(&zone.0));
-            catalog.set(apex, Some(ServedZone { apex: apex.into(), content, counters }));
+            let weights = weights.map(|weights| Arc::clone(&weights.0));
+            catalog.set(apex, Some(ServedZone { apex: apex.into(), content, weights, counters }));
         })
     }
 

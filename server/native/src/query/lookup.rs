@@ -11,6 +11,7 @@ use crate::query::denial::Proofs;
 use crate::query::writer::{Section, Writer};
 use crate::record::{service_target, A, AAAA, ANY, CNAME, DNAME, DS, HTTPS, MX, NS, NSEC, RRSIG, SOA, SRV, SVCB};
 use crate::table::nodes::{u32_at, Node, RRset};
+use crate::table::weights::{Random, Weights};
 use crate::table::zone::Zone;
 use crate::table::Catalog;
 
@@ -75,6 +76,8 @@ fn any_rank(rrset: &RRset<'_>) -> (bool, bool, usize) {
 
 pub struct Lookup<'a> {
     pub zone: &'a Zone,
+    pub weights: Option<&'a Weights>,
+    pub random: &'a mut Random,
     pub writer: &'a mut Writer,
     pub qtype: u16,
     pub dnssec: bool,
@@ -109,7 +112,7 @@ impl<'a> Lookup<'a> {
         flags
     }
 
-    fn step(&self, name: Cow<'a, [u8]>) -> Step<'a> {
+    fn step(&mut self, name: Cow<'a, [u8]>) -> Step<'a> {
         let (kind, node) = locate(self.zone, &name, self.qtype);
         let rrset = match kind {
             Match::Missing | Match::Cut => None,
@@ -117,7 +120,24 @@ impl<'a> Lookup<'a> {
             _ if self.qtype == ANY => node.rrsets().min_by_key(any_rank),
             _ => node.get(self.qtype).or_else(|| node.get(CNAME)),
         };
-        Step { name, kind, node, rrset }
+        match self.weights.and_then(|weights| self.choose_variant(weights, node, rrset?)) {
+            Some((node, rrset)) => Step { name, kind, node, rrset: Some(rrset) },
+            None => Step { name, kind, node, rrset },
+        }
+    }
+
+    /// Returns a variant of a weighted RRset, in a node that also has its signatures. ANY gets all values.
+    fn choose_variant(
+        &mut self,
+        weights: &'a Weights,
+        node: Node<'a>,
+        rrset: RRset<'a>,
+    ) -> Option<(Node<'a>, RRset<'a>)> {
+        if self.qtype == ANY {
+            return None;
+        }
+        let variant = weights.choose(node, rrset.rdtype, self.random)?;
+        Some((variant, variant.get(rrset.rdtype)?))
     }
 
     fn alias_target(&self, step: &Step<'a>) -> Option<Cow<'a, [u8]>> {

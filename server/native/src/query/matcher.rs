@@ -12,6 +12,7 @@ use crate::query::cookie::{Client, Cookies, COOKIE_LEN};
 use crate::query::lookup::{Lookup, TRUNCATED};
 use crate::query::writer::Writer;
 use crate::record::{A, AAAA, OPT, SOA};
+use crate::table::weights::Random;
 use crate::table::{Catalog, QueryCounters, ServedZone, ThreadCounters};
 
 const HEADER_LEN: usize = 12;
@@ -160,6 +161,7 @@ pub struct Matcher {
     /// Starts with the last QNAME, in lowercase.
     name: [u8; MAX_NAME_LEN + 1],
     writer: Writer,
+    random: Random,
     thread: usize,
     /// The last query's cookie, or zeros if its length is not `COOKIE_LEN`.
     query_cookie: [u8; COOKIE_LEN],
@@ -171,6 +173,7 @@ impl Matcher {
         Matcher {
             name: [0; MAX_NAME_LEN + 1],
             writer: Writer::default(),
+            random: Random::new(),
             thread,
             query_cookie: [0; COOKIE_LEN],
             cookie: [0; COOKIE_LEN],
@@ -226,7 +229,9 @@ impl Matcher {
         };
         let (writer, dnssec) = (&mut self.writer, query.dnssec_ok && zone.is_signed);
         writer.begin(name, query.remaining(0).max(0) as usize);
-        let lookup = Lookup { zone, writer, qtype, dnssec, stream, minimal_responses: policy.minimal_responses };
+        let (weights, random) = (served.and_then(|zone| zone.weights.as_deref()), &mut self.random);
+        let minimal_responses = policy.minimal_responses;
+        let lookup = Lookup { zone, weights, random, writer, qtype, dnssec, stream, minimal_responses };
         let flags = lookup.run(catalog, name);
         let (body, counts) = if flags & TRUNCATED == 0 { (&*writer.body, writer.counts) } else { Default::default() };
         put_header(buffer, &query, flags, &counts);

@@ -5,6 +5,7 @@ pub mod builder;
 mod chain;
 pub mod nodes;
 pub mod rcu;
+pub mod weights;
 pub mod zone;
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,6 +15,7 @@ use crate::name::{hash, is_same, suffixes, MAX_NAME_LEN};
 use crate::query::cookie::Cookies;
 use crate::record::DS;
 use crate::table::nodes::Buckets;
+use crate::table::weights::Weights;
 use crate::table::zone::Zone;
 
 const ZONE_BUCKETS: usize = 1 << 14;
@@ -55,6 +57,7 @@ pub struct ServedZone {
     pub apex: Box<[u8]>,
     /// `None` while the zone is unavailable.
     pub content: Option<Arc<Zone>>,
+    pub weights: Option<Arc<Weights>>,
     pub counters: ThreadCounters,
 }
 

@@ -18,6 +18,7 @@ from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit, parse_zone_unit
 from controllers.providers.shared.api import CreationPolicy, DeletionPolicy, IdentityStatus, Payload
 from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
+from controllers.providers.shared.health.tracker import ProviderHealth
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider, Identities, Identity
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
@@ -26,6 +27,7 @@ from controllers.runtime.writes import send_patches
 from kube.objects import ObjectKey, ObjectReference
 from standalone.patch.json_patch import json_patch
 from tests.controllers.providers.shared.example_provider import BINDING, PenSpec, provider_manifest
+from tests.controllers.providers.shared.health.fake import FakeChecks
 from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, NOW, FakeService
 
 KEY = ObjectKey("team", "zone")
@@ -115,6 +117,7 @@ class Cluster:
         self.restart()
 
     def restart(self) -> None:
+        self.checks = FakeChecks()
         informers = SimpleNamespace(
             providers=SimpleNamespace(get=lambda _: PROVIDER),
             zone_classes=SimpleNamespace(get=lambda _: self.zone_class),
@@ -128,6 +131,7 @@ class Cluster:
             converted_classes=cast("Any", None),
             wall_clock=lambda: NOW,
             now=lambda: self.now,
+            health=ProviderHealth(self.checks.monitor),
         )
         client = cast("Any", SimpleNamespace(patch_json=self._patch))
         self._lifecycle = Lifecycle(self.provider, context, partial(send_patches, client))

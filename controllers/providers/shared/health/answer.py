@@ -1,0 +1,80 @@
+"""The record set and the status that follow from the health of a RecordSet's values."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
+
+from controllers.api.condition import ConditionResult, ConditionStatus, Reason, condition_false, condition_unknown
+from controllers.api.routing import MAX_ID_CHARS, MAX_WEIGHT, ROUTING, HealthState, Policy, ValueHealth
+from controllers.api.zone_unit import UnitRecordSet
+from kube.text import format_list
+
+MAX_VALUES_IN_MESSAGE: Final = 3
+BACKUP_SUFFIX: Final = "-backup"
+ALL_HEALTHY: Final = ConditionResult(ConditionStatus.TRUE, Reason.HEALTHY, "All values are healthy.")
+AWAITING_RESULTS: Final = condition_unknown(Reason.HEALTH_CHECK_PENDING, "Waiting for the first results.")
+
+
+def without_checks(source: UnitRecordSet) -> UnitRecordSet:
+    """Return an item without the options that this package implements."""
+    options = dict(source.options or {})
+    routing = options.pop(ROUTING, None)
+    if not isinstance(routing, Mapping):
+        return source
+    if rest := {name: each for name, each in routing.items() if name not in ("healthCheck", "backup")}:
+        options[ROUTING] = rest
+    return source.model_copy(update={"options": options or None})
+
+
+def apply_selection(source: UnitRecordSet, policy: Policy, selected: Sequence[str]) -> UnitRecordSet:
+    """Return the item that a user would write to publish only the `selected` values, without a health check."""
+    options = dict(source.options or {})
+    members = options.pop(ROUTING).get("weighted")
+    if members:
+        options[ROUTING] = {"weighted": _select_members(members, policy, selected)}
+    values = list(selected)
+    if members and source.cname is None:  # Members with a weight of 0 stay, and the body must list their addresses.
+        values = list(dict.fromkeys(value for member in options[ROUTING]["weighted"] for value in member["values"]))
+    body = {source.type.field: source.type.model.build_body(values)}
+    return source.model_copy(update={**body, "options": options or None})
+
+
+def _select_members(
+    members: Sequence[Mapping[str, Any]], policy: Policy, selected: Collection[str]
+) -> list[dict[str, Any]]:
+    if not set(selected) <= set(policy.primaries):
+        # On Route 53, other writers may have members at this name, so the backup takes the share of this RecordSet's.
+        weight = min(sum(variant.weight for variant in policy.variants), MAX_WEIGHT)
+        backup_id = policy.variants[0].id[: MAX_ID_CHARS - len(BACKUP_SUFFIX)] + BACKUP_SUFFIX
+        return [{"id": backup_id, "weight": weight, "values": list(selected)}]
+    left_out = set(policy.primaries).difference(selected)
+    kept = []
+    for member, variant in zip(members, policy.variants, strict=True):
+        values = [value for value in variant.values if value not in left_out]
+        if values:
+            kept.append({name: field for name, field in member.items() if name != "value"} | {"values": values})
+    return kept
+
+
+def summarize_health(values: Sequence[ValueHealth]) -> ConditionResult:
+    """Return the Healthy condition of a RecordSet."""
+    unhealthy = [each for each in values if each.state is HealthState.UNHEALTHY]
+    not_checked = [each for each in values if each.state is HealthState.NOT_CHECKED]
+    if unhealthy:
+        problem = f"Unhealthy: {_describe(unhealthy)}."
+        if any(each.served for each in unhealthy):
+            return condition_false(Reason.ALL_UNHEALTHY, f"{problem} Nothing is healthy, so the primaries are served.")
+        if any(each.served and each.backup for each in values):
+            return condition_false(Reason.FAILED_OVER, f"{problem} The backup is served.")
+        return condition_false(Reason.DEGRADED, f"{problem} The healthy primaries are served.")
+    if not_checked:
+        advice = "These values count as healthy. The operator sets --health-check-networks and --health-check-limit."
+        return condition_unknown(Reason.HEALTH_CHECK_DENIED, f"Not checked: {_describe(not_checked)}. {advice}")
+    if any(each.state is HealthState.PENDING for each in values):
+        return AWAITING_RESULTS
+    return ALL_HEALTHY
+
+
+def _describe(values: Sequence[ValueHealth]) -> str:
+    return format_list([f"{each.value} ({each.message})" for each in values], MAX_VALUES_IN_MESSAGE)

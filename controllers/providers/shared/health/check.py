@@ -1,0 +1,175 @@
+"""One health check of one value.
+
+Tenants read the results. A result is therefore one of a few fixed texts, and has nothing that the server sent except its
+status code. The HTTP client reads only the status line, so it cannot follow a redirect or buffer a body.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import re
+import ssl
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import cache
+from typing import Final
+
+from controllers.api.routing import DEFAULT_PORTS, CheckProtocol, HealthCheck
+from controllers.providers.shared.health.networks import AllowedNetworks
+
+MAX_LINE_BYTES: Final = 8192
+MAX_INTERIM_LINES: Final = 64
+_STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] ([1-5][0-9]{2})[ \r\n]")
+_CLUSTER_SUFFIXES: Final = (".local", ".svc")
+_LOCAL_ERRORS: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
+
+
+class Outcome(StrEnum):
+    """The outcome of a check, and the `result` label of its metric."""
+
+    SUCCESS = "success"
+    FAILURE = "failure"
+    DENIED = "denied"
+    INCONCLUSIVE = "inconclusive"  # The manager ran out of resources, which says nothing about the server.
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    outcome: Outcome
+    message: str = ""
+
+
+SUCCESS: Final = Result(Outcome.SUCCESS)
+DISABLED: Final = Result(Outcome.DENIED, "health checks are disabled")
+DENIED: Final = Result(Outcome.DENIED, "not in the allowed networks")
+_NOT_HTTP: Final = Result(Outcome.FAILURE, "no valid HTTP response")
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """Everything that determines the result of a check. RecordSets with equal targets share their checks."""
+
+    value: str
+    is_name: bool
+    protocol: CheckProtocol
+    port: int
+    path: str
+    host: str | None
+    timeout_s: int
+
+    @classmethod
+    def build(cls, value: str, check: HealthCheck, *, is_name: bool) -> Target:
+        port = check.port or DEFAULT_PORTS[check.protocol]
+        host = check.host or (value if is_name else None)
+        timeout_s = min(check.timeout_seconds, check.interval_seconds)
+        return cls(value, is_name, check.protocol, port, check.path or "/", host, timeout_s)
+
+
+Resolve = Callable[[str], Awaitable[Collection[str]]]
+"""Returns the addresses of a name, which are empty if it does not resolve."""
+
+
+@dataclass(frozen=True, slots=True)
+class Checker:
+    allowed: AllowedNetworks
+    resolve: Resolve
+
+    def denial(self, target: Target) -> Result | None:
+        """Return why a target can never be checked, if that is known without a lookup."""
+        if self.allowed.is_empty:
+            return DISABLED
+        if target.is_name:
+            # The difference between "denied" and "does not resolve" would reveal which Services exist.
+            return DENIED if target.value.endswith(_CLUSTER_SUFFIXES) else None
+        return None if self.allowed.allows(target.value) else DENIED
+
+    async def check(self, target: Target) -> Result:
+        """Check a target. A name is healthy if its first allowed IPv4 or IPv6 address is."""
+        if denial := self.denial(target):
+            return denial
+        addresses = await self.resolve(target.value) if target.is_name else (target.value,)
+        if not addresses:
+            return Result(Outcome.FAILURE, "the name does not resolve")
+        # Connections go to these very addresses, so a second lookup cannot lead somewhere else.
+        allowed = sorted(filter(self.allowed.allows, addresses))
+        first_ipv4 = [each for each in allowed if ":" not in each][:1]
+        first_ipv6 = [each for each in allowed if ":" in each][:1]
+        failures = []
+        for address in first_ipv4 + first_ipv6:
+            result = await _check_address(address, target)
+            if result is SUCCESS:
+                return result
+            failures.append(result)
+        return failures[0] if failures else DENIED
+
+
+async def _check_address(address: str, target: Target) -> Result:
+    try:
+        async with asyncio.timeout(target.timeout_s):
+            return await _exchange(address, target)
+    except TimeoutError:
+        return Result(Outcome.FAILURE, "timed out")
+    except ConnectionRefusedError:
+        return Result(Outcome.FAILURE, "connection refused")
+    except (ssl.SSLError, UnicodeError):
+        return Result(Outcome.FAILURE, "TLS error")
+    except OSError as error:
+        return Result(Outcome.INCONCLUSIVE if error.errno in _LOCAL_ERRORS else Outcome.FAILURE, "connection failed")
+
+
+async def _exchange(address: str, target: Target) -> Result:
+    is_tls = target.protocol is CheckProtocol.HTTPS
+    reader, writer = await asyncio.open_connection(
+        address,
+        target.port,
+        limit=MAX_LINE_BYTES,
+        ssl=_tls_context() if is_tls else None,
+        server_hostname=(target.host or address) if is_tls else None,
+    )
+    try:
+        if target.protocol is CheckProtocol.TCP:
+            return SUCCESS
+        writer.write(build_request(address, target))
+        return await _read_status(reader)
+    finally:
+        writer.transport.abort()  # An orderly TLS shutdown would wait for the server.
+
+
+def build_request(address: str, target: Target) -> bytes:
+    host = target.host or (f"[{address}]" if ":" in address else address)
+    if target.port != DEFAULT_PORTS[target.protocol]:
+        host += f":{target.port}"
+    headers = f"Host: {host}\r\nUser-Agent: dns-api-health-check\r\nAccept: */*\r\nConnection: close\r\n"
+    return f"GET {target.path} HTTP/1.1\r\n{headers}\r\n".encode()
+
+
+async def _read_status(reader: asyncio.StreamReader) -> Result:
+    """Read up to the final status line, skipping interim responses (RFC 9110 section 15.2)."""
+    in_interim_response = False
+    for _ in range(MAX_INTERIM_LINES):
+        try:
+            line = await reader.readuntil(b"\n")
+        except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+            break
+        if in_interim_response:
+            in_interim_response = bool(line.strip())
+            continue
+        match = _STATUS_LINE.match(line)
+        if match is None:
+            break
+        status = int(match[1])
+        if status >= 200:
+            return SUCCESS if status < 400 else Result(Outcome.FAILURE, f"HTTP status {status}")
+        in_interim_response = True
+    return _NOT_HTTP
+
+
+@cache
+def _tls_context() -> ssl.SSLContext:
+    # A check asks whether the server is up, and sends nothing secret. An address rarely matches the certificate.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context

@@ -1,0 +1,186 @@
+"""The schedule of all health checks of a manager, and the state of each checked value."""
+
+from __future__ import annotations
+
+import random
+import sys
+import time
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass, field
+from typing import Final
+
+from controllers.api.routing import HealthCheck, HealthState
+from controllers.probe.address import Address
+from controllers.probe.client import TIMEOUT_S, NetworkDnsClient
+from controllers.probe.delegation import AddressResolver, system_resolvers
+from controllers.providers.shared.health.check import Checker, Outcome, Result, Target
+from controllers.providers.shared.health.networks import AllowedNetworks
+from controllers.runtime.controller import Controller, Requeue
+from controllers.runtime.metrics import HEALTH_CHECKS, UNHEALTHY_RECORD_SETS
+
+DEFAULT_NAMESPACE_LIMIT: Final = 100
+START_RATE_PER_S: Final = 100
+"""How many new targets get their first check per second, so that a restart does not run all checks at once."""
+
+
+@dataclass(frozen=True, slots=True)
+class HealthConfig:
+    """The operator's settings.
+
+    Attributes:
+        namespace_limit: How many distinct targets the RecordSets of one namespace can have checked.
+        resolvers: For CNAME targets. Empty selects the system resolvers.
+    """
+
+    allowed: AllowedNetworks = field(default_factory=AllowedNetworks)
+    namespace_limit: int = DEFAULT_NAMESPACE_LIMIT
+    resolvers: tuple[Address, ...] = ()
+
+
+@dataclass(eq=False, slots=True)
+class Subscription:
+    """One RecordSet's view of a target. RecordSets that share a target have their own intervals and thresholds.
+
+    Attributes:
+        on_change: Called when the monitor changes `state`.
+        streak: The number of consecutive results that contradict `state`.
+        due_s: The monotonic time of the next result that counts.
+    """
+
+    namespace: str
+    target: Target
+    settings: HealthCheck
+    on_change: Callable[[], None]
+    state: HealthState = HealthState.PENDING
+    message: str = ""
+    streak: int = 0
+    due_s: float = 0.0
+
+    def observe(self, result: Result) -> bool:
+        """Apply a result, and return whether the state changed."""
+        if result.outcome is Outcome.INCONCLUSIVE:
+            return False
+        state = _STATE_AFTER[result.outcome]
+        self.streak = 0 if state is self.state else self.streak + 1
+        if self.streak >= self._threshold(state):
+            self.state, self.message, self.streak = state, result.message, 0
+            return True
+        return False
+
+    def _threshold(self, state: HealthState) -> int:
+        if state is HealthState.UNHEALTHY:
+            return self.settings.failure_threshold
+        if self.state is HealthState.UNHEALTHY:
+            return self.settings.success_threshold
+        return 1  # The value is served before and after.
+
+
+_STATE_AFTER: Final = {
+    Outcome.SUCCESS: HealthState.HEALTHY,
+    Outcome.FAILURE: HealthState.UNHEALTHY,
+    Outcome.DENIED: HealthState.NOT_CHECKED,
+}
+
+
+class HealthMonitor:
+    """A poller that checks each distinct target once per interval, while `controller` runs."""
+
+    def __init__(
+        self,
+        config: HealthConfig | None = None,
+        check: Callable[[Target], Awaitable[Result]] | None = None,
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._config = config or HealthConfig()
+        self._checker = Checker(self._config.allowed, self._resolve)
+        self._check = check or self._checker.check
+        self._clock = clock
+        self._dns = NetworkDnsClient()
+        self._subscriptions: dict[Target, set[Subscription]] = {}
+        self._targets_by_namespace: defaultdict[str, Counter[Target]] = defaultdict(Counter)
+        self._over_limit: defaultdict[str, dict[Subscription, None]] = defaultdict(dict)  # in order of arrival
+        # The namespace limit bounds the work. With a limit on workers, servers that time out would delay all others.
+        self.controller = Controller("health-check", self.poll, workers=sys.maxsize, stop_grace_s=0)
+
+    def subscribe(self, subscription: Subscription) -> None:
+        """Start checking, or else set the state to NotChecked. This does not call `on_change`."""
+        denial = self._checker.denial(subscription.target)
+        if denial is not None:
+            subscription.state, subscription.message = HealthState.NOT_CHECKED, denial.message
+        elif not self._has_room(subscription):
+            self._over_limit[subscription.namespace][subscription] = None
+            message = f"the namespace has reached its limit of {self._config.namespace_limit} checks"
+            subscription.state, subscription.message = HealthState.NOT_CHECKED, message
+        else:
+            self._start(subscription)
+
+    def unsubscribe(self, subscription: Subscription) -> None:
+        namespace, target = subscription.namespace, subscription.target
+        self._over_limit.get(namespace, {}).pop(subscription, None)
+        if subscription not in self._subscriptions.get(target, ()):
+            return
+        self._subscriptions[target].remove(subscription)
+        if not self._subscriptions[target]:
+            del self._subscriptions[target]
+        in_use = self._targets_by_namespace[namespace]
+        in_use[target] -= 1
+        if not in_use[target]:
+            del in_use[target]
+            self._admit_waiting(namespace)
+
+    def clear(self) -> None:
+        """Drop all subscriptions at the end of a leadership term. The next leader reads the states from the status."""
+        self._subscriptions.clear()
+        self._targets_by_namespace.clear()
+        self._over_limit.clear()
+        UNHEALTHY_RECORD_SETS.clear()
+
+    async def poll(self, target: Target) -> Requeue | None:
+        """Check a target and update its subscriptions."""
+        if target not in self._subscriptions:
+            return None
+        started_s = self._clock()
+        result = await self._check(target)
+        HEALTH_CHECKS.labels(result.outcome).inc()
+        subscriptions = list(self._subscriptions.get(target, ()))
+        if not subscriptions:
+            return None
+
+        interval_s = min(each.settings.interval_seconds for each in subscriptions)
+        for each in subscriptions:
+            # Another RecordSet's shorter interval must not make this one reach its thresholds sooner.
+            if started_s + interval_s / 2 < each.due_s:
+                continue
+            each.due_s = started_s + each.settings.interval_seconds
+            if each.observe(result):
+                each.on_change()
+        return Requeue(max(started_s + interval_s - self._clock(), 0.0))
+
+    def _has_room(self, subscription: Subscription) -> bool:
+        in_use = self._targets_by_namespace[subscription.namespace]
+        return subscription.target in in_use or len(in_use) < self._config.namespace_limit
+
+    def _start(self, subscription: Subscription) -> None:
+        target, interval_s = subscription.target, subscription.settings.interval_seconds
+        others = self._subscriptions.setdefault(target, set())
+        if subscription.state in (HealthState.PENDING, HealthState.NOT_CHECKED):
+            # A new or renamed RecordSet must not send traffic to a server that is already known to be down.
+            known = next(iter(others), None)
+            subscription.state = known.state if known else HealthState.PENDING
+            subscription.message = known.message if known else ""
+        spread_s = min(interval_s, len(self._subscriptions) / START_RATE_PER_S)
+        self.controller.queue.add_after(target, interval_s if others else random.uniform(0, spread_s))
+        others.add(subscription)
+        self._targets_by_namespace[subscription.namespace][target] += 1
+
+    def _admit_waiting(self, namespace: str) -> None:
+        for subscription in list(self._over_limit.get(namespace, ())):
+            if self._has_room(subscription):
+                del self._over_limit[namespace][subscription]
+                self._start(subscription)
+                subscription.on_change()
+
+    async def _resolve(self, name: str) -> Collection[str]:
+        resolver = AddressResolver(self._dns, self._config.resolvers or system_resolvers(), TIMEOUT_S)
+        return (await resolver.resolve(name)).addresses

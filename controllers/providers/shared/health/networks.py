@@ -1,0 +1,71 @@
+"""The addresses that health checks may connect to. Tenants choose the addresses, so the default is none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from typing import Final
+
+Network = IPv4Network | IPv6Network
+
+PUBLIC: Final = "public"
+"""The entry that allows every globally reachable address."""
+_NEVER: Final = tuple(map(ip_network, ("0.0.0.0/8", "224.0.0.0/4", "255.255.255.255/32", "::/128", "ff00::/8")))
+"""These are not hosts. A connection to the unspecified address would reach the manager's own."""
+_ONLY_IF_LISTED: Final = tuple(
+    map(
+        ip_network,
+        (
+            *("127.0.0.0/8", "::1/128"),  # loopback
+            *("169.254.0.0/16", "fe80::/10"),  # link-local, which has the metadata service of most clouds
+            *("fd00:ec2::/32", "100.100.100.200/32", "168.63.129.16/32"),  # other clouds' host services
+        ),
+    )
+)
+"""A wider network, such as 0.0.0.0/0, does not allow these."""
+_NAT64: Final = IPv6Network("64:ff9b::/96")  # RFC 6052
+
+
+@dataclass(frozen=True, slots=True)
+class AllowedNetworks:
+    networks: tuple[Network, ...] = ()
+    public: bool = False
+
+    @classmethod
+    def parse(cls, entries: Iterable[str]) -> AllowedNetworks:
+        """Parse addresses, prefixes and the word `public`. Raises ValueError."""
+        entries = list(entries)
+        return cls(tuple(_parse_network(each) for each in entries if each != PUBLIC), public=PUBLIC in entries)
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.networks and not self.public
+
+    def allows(self, text: str) -> bool:
+        """Return whether a check may connect to an IP address."""
+        address = _destination(ip_address(text))
+        if any(address in network for network in _NEVER):
+            return False
+        listed = [network for network in self.networks if address in network]
+        for special in _ONLY_IF_LISTED:
+            if address in special:
+                return any(network.prefixlen >= special.prefixlen for network in listed)
+        return bool(listed) or (self.public and address.is_global)
+
+
+def _parse_network(text: str) -> Network:
+    try:
+        return ip_network(text)
+    except ValueError as error:
+        expected = f"an address, a prefix without host bits such as 192.0.2.0/24, or {PUBLIC}"
+        raise ValueError(f'"{text}" must be {expected}') from error
+
+
+def _destination(address: IPv4Address | IPv6Address) -> IPv4Address | IPv6Address:
+    """Return the IPv4 address that a connection to an IPv4-mapped or NAT64 address ends at."""
+    if isinstance(address, IPv4Address):
+        return address
+    if address in _NAT64:
+        return IPv4Address(address.packed[-4:])
+    return address.ipv4_mapped or address

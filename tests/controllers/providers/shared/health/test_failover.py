@@ -1,0 +1,144 @@
+"""Failover through the lifecycle, with a codec that knows nothing about health checks."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from prometheus_client import REGISTRY
+
+from controllers.api.condition import find_condition
+from controllers.api.routing import read_health
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.model import Item
+from tests.controllers.providers.shared.health.fake import CHECK
+from tests.controllers.providers.shared.lifecycle.fake import TARGET, a, cname
+from tests.controllers.providers.shared.lifecycle.harness import Cluster
+
+ONE, TWO, BACKUP = "192.0.2.1", "192.0.2.2", "203.0.113.1"
+
+
+def www(*addresses: str, **fields: Any) -> Item:
+    options = {"routing": {"healthCheck": CHECK, "backup": [BACKUP]}}
+    return a("www", *(addresses or (ONE, TWO)), **{"options": options, **fields})
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    cluster = Cluster()
+    cluster.apply(www())
+    return cluster
+
+
+def served(cluster: Cluster) -> list[str]:
+    return sorted(record.value for record in cluster.service.records)
+
+
+def healthy(cluster: Cluster) -> str | None:
+    entry = cluster.entry()
+    assert entry is not None
+    condition = find_condition(entry.conditions, "Healthy")
+    return condition.reason if condition else None
+
+
+def fail(cluster: Cluster, *values: str, rounds: int = 3) -> None:
+    cluster.checks.down = set(values)
+    cluster.checks.run(rounds)
+    cluster.settle()
+
+
+def is_alerting() -> bool:
+    return REGISTRY.get_sample_value("dns_api_record_set_unhealthy", {"record_set": "team/www"}) == 1
+
+
+def test_answers_follow_the_health_and_are_never_empty(cluster: Cluster) -> None:
+    repairs = REGISTRY.get_sample_value("dns_api_drift_repairs_total", {"provider": "test"})
+    assert (served(cluster), healthy(cluster)) == ([ONE, TWO], "HealthCheckPending")
+    for down, answer, reason in [
+        ((), [ONE, TWO], "Healthy"),
+        ((ONE,), [TWO], "Degraded"),
+        ((ONE, TWO), [BACKUP], "FailedOver"),
+        ((ONE, TWO, BACKUP), [ONE, TWO], "AllUnhealthy"),
+        ((BACKUP,), [ONE, TWO], "Degraded"),
+        ((), [ONE, TWO], "Healthy"),
+    ]:
+        fail(cluster, *down)
+        assert (served(cluster), healthy(cluster), cluster.condition().reason) == (answer, reason, "Programmed")
+        assert is_alerting() == bool(down)
+    assert [reason for _, reason in cluster.events if reason.startswith("Value")] == [
+        *["ValueUnhealthy"] * 3,
+        *["ValueHealthy"] * 3,
+    ]
+    assert REGISTRY.get_sample_value("dns_api_drift_repairs_total", {"provider": "test"}) == repairs
+
+
+def test_the_state_survives_a_restart_and_an_edit(cluster: Cluster) -> None:
+    fail(cluster, ONE)
+    cluster.restart()
+    cluster.settle()
+    assert served(cluster) == [TWO]
+    fail(cluster, rounds=2)
+    cluster.apply(www(ttl=30, observed_generation=2))
+    entry = cluster.entry()
+    assert entry is not None
+    assert entry.provider is not None
+    assert [each.dump() for each in read_health(entry.provider.data)] == [
+        {"value": ONE, "state": "Unhealthy", "served": False, "message": "connection refused"},
+        {"value": TWO, "state": "Healthy", "served": True},
+        {"value": BACKUP, "state": "Healthy", "served": False, "backup": True},
+    ]
+    fail(cluster, rounds=1)
+    assert served(cluster) == [ONE, TWO]
+
+
+def test_a_failover_that_cannot_be_published_is_not_programmed(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def refuse(*_: object) -> None:
+        raise ProviderError("The service is down.")
+
+    monkeypatch.setattr(cluster.service, "list_records", refuse)
+    fail(cluster, ONE)
+    cluster.reconcile(600)
+    assert (cluster.condition().status, healthy(cluster)) == ("False", "Degraded")
+
+
+def test_removing_the_check_removes_its_status(cluster: Cluster) -> None:
+    fail(cluster, ONE)
+    cluster.apply(www(options=None, observed_generation=2))
+    entry = cluster.entry()
+    assert entry is not None
+    assert entry.provider is not None
+    assert (served(cluster), healthy(cluster), entry.provider.data, is_alerting()) == ([ONE, TWO], None, None, False)
+
+
+@pytest.mark.parametrize("end", ["deleted", "not allowed", "zone deleted"])
+def test_checks_stop_with_the_record_set(cluster: Cluster, end: str) -> None:
+    fail(cluster, ONE, TWO)
+    if end == "zone deleted":
+        cluster.delete_zone()
+        cluster.settle()
+    else:
+        cluster.apply(www(deleting=end == "deleted", allowed=end == "deleted"))
+    cluster.checks.checked.clear()
+    cluster.checks.run()
+    assert (cluster.checks.checked, served(cluster)) == ([], [] if end == "deleted" else [BACKUP])
+
+
+def test_a_cname_uses_its_first_healthy_backup() -> None:
+    cluster = Cluster()
+    cluster.apply(cname(options={"routing": {"healthCheck": CHECK, "backup": ["b.test", "c.test", "d.test"]}}))
+    fail(cluster, TARGET, "b.test")
+    assert served(cluster) == ["c.test"]
+
+
+def test_a_denied_value_is_served(cluster: Cluster) -> None:
+    cluster.apply(www(ONE, "10.0.0.1", observed_generation=2))
+    fail(cluster)
+    assert (served(cluster), healthy(cluster)) == (["10.0.0.1", ONE], "HealthCheckDenied")
+
+
+def test_invalid_routing_keeps_the_records(cluster: Cluster) -> None:
+    cluster.apply(www(ONE, BACKUP, observed_generation=2))
+    assert served(cluster) == [ONE, TWO]
+    assert cluster.condition().message.startswith(f"spec.options.routing.backup: {BACKUP} is already")
