@@ -13,8 +13,9 @@ import typer
 
 from cli.api.connection import CommandError, format_api_error, parse_causes
 from cli.console.cluster import zone_path
-from cli.console.pages import PAGE_SIZE, paginate
+from cli.console.pages import PAGE_SIZE, paginate, search_records
 from cli.console.server import Page, Redirect, Request
+from cli.console.wording import in_console_terms
 from cli.plan.report import PlanReport
 from cli.record.access import Reader, is_partial
 from cli.record.changes import (
@@ -28,6 +29,7 @@ from cli.record.changes import (
     wait_for_changes,
 )
 from cli.record.glue import read_glue
+from cli.record.retention import find_retention_warnings
 from cli.record.store import Record, record_namespace, relative_name
 from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
 from cli.withdrawal import create_waiver, parse_reservation
@@ -63,13 +65,6 @@ FIELD_MANAGER: Final = "dns-api-console"
 WAIT_S: Final = 3
 """How long a request waits for a change to be served. After that, the live status takes over."""
 _FORM_FIELDS: Final = {"domainName": "zone", **dict.fromkeys(BODY_FIELDS, "values")}
-_CLI_TERMS: Final = {
-    "--zone-class": "the ZoneClass field",
-    "--provider": "the Provider field",
-    "--dnssec": "DNSSEC",
-    "--name-server": "name servers",
-    "replace it with `record set`": "edit or delete the existing record",
-}
 
 
 @contextmanager
@@ -78,7 +73,7 @@ def _collect(errors: dict[str, str]) -> Iterator[None]:
     try:
         yield
     except CommandError as error:
-        message = re.sub("|".join(_CLI_TERMS), lambda term: _CLI_TERMS[term[0]], str(error))
+        message = in_console_terms(str(error))
         errors[error.field if isinstance(error, InputError) else ""] = message
     except (Conflict, AlreadyExists) as error:
         errors[""] = f"Conflict with another change: {error.message}"
@@ -206,6 +201,27 @@ def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str
     return None if errors else _RecordFields(name, kind, values, ttl)
 
 
+async def edit_selection(request: Request) -> Page | Redirect:
+    """Delete the records that are selected in the table, or set their TTL."""
+    zone = await request.cluster.zone(request.path)
+    records = await request.cluster.records(zone)
+    if "all" in request.form:
+        selected = search_records(records, request.field("q"), request.field("type"))
+    else:
+        selected = [each for each in records if f"select:{each.key}" in request.form]
+    editable = [each for each in selected if each.status != "Deleting" and not (each.owner and each.owner.is_source)]
+    if not editable:
+        return Redirect(zone_path(zone), "Select at least one record that you can edit.")
+    glue, changes = await read_glue(request.cluster.client, zone), list[Change]()
+    ttl_s = None if "delete" in request.form else parse_ttl(request.field("ttl"))
+    for record in editable:
+        editor = ZoneEditor(zone, [record], record.key.namespace, glue=glue, force=True)
+        changes.append(editor.remove(record) if ttl_s is None else editor.set_ttl(record, ttl_s))
+    skipped = len(selected) - len(editable)
+    notes = [f"{pluralize(skipped, 'read-only record set')} will not change."] if skipped else []
+    return await _review(request, zone, changes, notes)
+
+
 async def _review(
     request: Request, zone: Manifest, changes: list[Change], notes: Sequence[str] = ()
 ) -> Page | Redirect:
@@ -217,6 +233,7 @@ async def _review(
     report = await plan_changes(request.cluster, changes)
     warnings, rejected = _predicted_problems(report, changes)
     notes = [*notes, *_owner_warnings(changes), *warnings]
+    notes += await find_retention_warnings(request.cluster.client, zone, changes)
     rows = [
         (each.record.name, each.record.type, _lines(each.served_before), _lines(each.served_after)) for each in changes
     ]

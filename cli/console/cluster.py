@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -14,8 +15,9 @@ from cli.doctor.finding import load_runbook
 from cli.record.access import Reader, is_partial
 from cli.record.store import NEEDS_CONFIRMATION, Record, list_records, summarize_status
 from cli.zone.approval import guard_hash, guard_reason
-from cli.zone.manifests import Manifest
+from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from kube.errors import KubeError
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
@@ -56,6 +58,12 @@ class Cluster(Reader):
 
     async def zone(self, path: Mapping[str, str]) -> Manifest:
         return await self.read_zone(ObjectKey(path["namespace"], path["zone"]))
+
+    async def has_withdrawals(self, zone: Manifest) -> bool:
+        with suppress(KubeError):
+            listed = await self.list_visible(RECORD_WITHDRAWALS, zone["metadata"]["namespace"])
+            return any(zone_ref_key(each) == ObjectKey.parse(zone) for each in listed)
+        return False
 
     async def records(self, *zones: Manifest) -> list[Record]:
         listed = await self.list_record_sets([ObjectKey.parse(each) for each in zones])
@@ -111,7 +119,11 @@ def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
         fix = "If this persists, check that the manager is running."
         problems.append(Problem(domain, "Pending", "The Zone has not been reconciled yet.", fix, "/doctor"))
     if (dnssec := dnssec_status(zone)).get("phase") == "Error":
-        problems.append(Problem(domain, "DNSSEC", "Signing failed.", dnssec.get("nextAction", ""), path))
+        problems.append(Problem(domain, "DNSSEC", "Signing failed.", dnssec.get("nextAction", ""), f"{path}/dnssec"))
+    if jump := dnssec.get("clockWarning"):
+        problems.append(
+            Problem(domain, "Clock", jump, "Check that the manager's clock is right now.", f"{path}/dnssec")
+        )
     return problems
 
 

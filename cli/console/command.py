@@ -3,23 +3,29 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
+import os
 import socket
+import ssl
 import sys
+from pathlib import Path
 from typing import Annotated, Final
 
 import orjson
 import typer
 
-from cli.api.connection import ContextOption, KubeconfigOption, connect, run_with_client
-from cli.console import changes, pages
+from cli.api.connection import ContextOption, KubeconfigOption, connect, print_error, run_with_client
+from cli.console import changes, dnssec, keys, pages, settings
 from cli.console.cluster import Cluster
 from cli.console.server import LIMITS, Console, View
 from cli.run.logs import LogFormat, LogLevel, configure_logging
 from cli.verify import SystemNamespaceOption
 from kube.client import Client
+from kube.errors import ConfigError
 from kube.http_server import HttpListener
-from standalone.up.web_console import DEFAULT_PORT, Sample, bind, login_url
+from standalone.up.console_login import LOGIN_FILE, Login, LoginStore, read_login, write_login
+from standalone.up.console_tls import ConsoleCertificate
+from standalone.up.instances import UP_CONTEXT, select_files
+from standalone.up.web_console import DEFAULT_PORT, Sample, bind, origin_of
 
 _ZONE: Final = "/zones/{namespace:[a-z0-9-]+}/{zone:[a-z0-9][a-z0-9.-]*}"
 VIEWS: Final[dict[str, View]] = {
@@ -30,12 +36,18 @@ VIEWS: Final[dict[str, View]] = {
     "/zones/new": changes.create_zone,
     _ZONE: pages.records,
     f"{_ZONE}/approve": changes.approve,
+    f"{_ZONE}/delete": settings.delete,
+    f"{_ZONE}/dnssec": dnssec.dnssec,
     f"{_ZONE}/evictions": changes.evictions,
     f"{_ZONE}/export": pages.export,
     f"{_ZONE}/history": pages.history,
     f"{_ZONE}/import": changes.import_records,
+    f"{_ZONE}/keys": keys.keys,
     f"{_ZONE}/record": changes.edit_record,
     f"{_ZONE}/rollback": changes.rollback,
+    f"{_ZONE}/selection": changes.edit_selection,
+    f"{_ZONE}/settings": settings.settings,
+    f"{_ZONE}/undelete": settings.undelete,
     f"{_ZONE}/withdrawals": changes.withdrawals,
 }
 
@@ -58,6 +70,10 @@ def console_command(
         list[str] | None,
         typer.Option(metavar="URL", help="Metrics of a name server. Repeatable. Default: the name server pods."),
     ] = None,
+    url: Annotated[bool, typer.Option("--url", help="Only print the sign-in URL of the local `dns-api up`.")] = False,
+    revoke: Annotated[
+        bool, typer.Option("--revoke", help="Only replace that URL's token, which signs out every browser.")
+    ] = False,
     system_namespace: SystemNamespaceOption = "dns-api-system",
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
@@ -67,21 +83,26 @@ def console_command(
 
     The console acts with the credentials of your kubeconfig, so your RBAC permissions apply.
     """
+    if url or revoke:
+        typer.echo(_saved_login(kubeconfig, context, revoke=revoke).url)
+        return
     configure_logging(log_format=LogFormat.TEXT, level=LogLevel.WARNING)
     connection = connect(kubeconfig, context)
 
     async def serve(client: Client) -> int:
         parent = asyncio.StreamReader()
         if socket_fd is None:
-            bound, token = bind("127.0.0.1", port), secrets.token_urlsafe(24)
-            typer.echo(f"API      {connection.server}\nconsole  {login_url(bound, token)}\nStop with Ctrl-C.")
+            bound, tls = bind("127.0.0.1", port), None
+            logins = LoginStore(Login(origin_of(bound)))
+            typer.echo(f"API      {connection.server}\nconsole  {logins.current().url}\nStop with Ctrl-C.")
         else:
             await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(parent), sys.stdin)
-            bound, token = socket.socket(fileno=socket_fd), (await parent.readline()).decode().strip()
-            if not token:
+            if not (line := await parent.readline()):
                 return 1
+            bound = socket.socket(fileno=socket_fd)
+            logins, tls = _read_handover(line)
         cluster = Cluster(connection, namespace, system_namespace)
-        listener = HttpListener(Console(cluster, token, VIEWS).app, LIMITS)
+        listener = HttpListener(Console(cluster, logins, VIEWS).app, LIMITS, tls)
         await listener.listen_on(bound)
         try:
             if socket_fd is None:
@@ -94,3 +115,28 @@ def console_command(
         return 0
 
     run_with_client(connection, serve)
+
+
+def _read_handover(line: bytes) -> tuple[LoginStore, ssl.SSLContext | None]:
+    """Parse the first line that `dns-api up` sends."""
+    login, login_file, certificate = orjson.loads(line)
+    tls = ConsoleCertificate(*map(Path, certificate)).load_renewable() if certificate else None
+    return LoginStore(Login(**login), Path(login_file)), tls
+
+
+def _saved_login(kubeconfig: Path | None, context: str | None, *, revoke: bool) -> Login:
+    """Return the login of the `dns-api up` whose data directory has the kubeconfig, or print an error and exit."""
+    try:
+        use_local = not context and not os.environ.get("KUBECONFIG")
+        files = select_files(kubeconfig, UP_CONTEXT if use_local else context, lambda _: None)
+        path = files.paths[0].resolve().with_name(LOGIN_FILE) if files else None
+        login = read_login(path) if path else None
+        if path is None or login is None:
+            raise ConfigError("no saved login found; set --kubeconfig to the one in the data directory of `dns-api up`")
+        if revoke:
+            login = Login(login.origin)
+            write_login(path, login)
+    except ConfigError as error:
+        print_error(error.message)
+        raise typer.Exit(1) from error
+    return login

@@ -8,7 +8,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from aiohttp import web
 
@@ -16,13 +16,16 @@ from cli.api.connection import CommandError
 from cli.console.cluster import Cluster, find_problems, zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.doctor.command import build_checks, run_check
+from cli.doctor.finding import CheckResult
 from cli.record.access import is_partial
+from cli.record.apex import ApexRecord, read_apex_records
 from cli.record.store import Record, get_zone, infer_zone, relative_name
 from cli.record.values import InputError, parse_name
 from cli.verify import VerifyRequest, build_probe_plan, compare, desired_record_set, has_body, is_rejected
 from cli.zone.command import gather, missing_settings
+from cli.zone.delegation import build_delegation
 from cli.zone.exporter import ExportOptions, ZoneExportError, export_zone
-from cli.zone.history import format_content, read_history
+from cli.zone.history import format_content, read_history, select_revisions
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import parse_record_set
@@ -41,6 +44,7 @@ from zonemodel.zonefile.codec import format_zone_file
 
 PAGE_SIZE: Final = 50
 QUERY_TIMEOUT_S: Final = 5
+_Row = TypeVar("_Row", Record, ApexRecord)
 
 
 def paginate(request: Request, items: Sequence[Any]) -> dict[str, Any]:
@@ -79,18 +83,32 @@ async def zones(request: Request) -> Page | Redirect:
 async def records(request: Request) -> Page:
     zone = await request.cluster.zone(request.path)
     found = await request.cluster.records(zone)
-    rows = [each for each in found if request.field("type") in ("", each.type)]
-    for word in request.field("q").lower().split():
+    apex = await read_apex_records(request.cluster.client, zone, found)
+    query, kind = request.field("q"), request.field("type")
+    page = paginate(request, search_records(found, query, kind))
+    shown = {
+        "count": len(found),
+        "types": sorted({each.type for each in found} | {each.type for each in apex}),
+        "apex": search_records(apex, query, kind) if page["number"] == 1 else [],
+        "delegation": build_delegation(zone, apex, found),
+    }
+    return Page("records", zone=zone, page=page, problems=find_problems(zone, found), **shown)
+
+
+def search_records(records: Sequence[_Row], query: str, kind: str) -> list[_Row]:
+    """Return the records that match each word of `query` and, unless it is empty, the type."""
+    rows = [each for each in records if kind in ("", each.type)]
+    for word in query.lower().split():
         name = word
         with suppress(InputError):
             name = parse_name(word)
         rows = [each for each in rows if name in each.fqdn or word in _search_text(each)]
-    types = sorted({each.type for each in found})
-    page, problems = paginate(request, rows), find_problems(zone, found)
-    return Page("records", zone=zone, page=page, count=len(found), types=types, problems=problems)
+    return rows
 
 
-def _search_text(record: Record) -> str:
+def _search_text(record: Record | ApexRecord) -> str:
+    if isinstance(record, ApexRecord):
+        return " ".join([record.type, *record.values]).lower()
     return " ".join([str(record), *record.values, record.alias, record.owner.name if record.owner else ""]).lower()
 
 
@@ -176,7 +194,8 @@ async def export(request: Request) -> web.Response:
 async def history(request: Request) -> Page:
     zone = await request.cluster.zone(request.path)
     found = await read_history(request.cluster.client, ObjectKey.parse(zone))
-    rows = [(revision, change) for revision in reversed(found.revisions) for change in revision.changes or [None]]
+    revisions = select_revisions(found.revisions, manual="manual" in request.form)
+    rows = [(revision, change) for revision in reversed(revisions) for change in revision.changes or [None]]
     return Page("history", zone=zone, history=found, page=paginate(request, rows), content=format_content)
 
 
@@ -185,7 +204,9 @@ async def doctor(request: Request) -> Page:
     await cluster.client.get_raw("/version")
     checks = build_checks(cluster.client, cluster.namespace, cluster.system_namespace)
     results = await asyncio.gather(*(run_check(name, check) for name, check in checks.items()))
-    return Page("doctor", findings=[each for found in results for each in found])
+    findings = [each for found in results for each in found]
+    by_result = {result.value: [each for each in findings if each.result is result] for result in CheckResult}
+    return Page("doctor", 200, **by_result)
 
 
 async def traffic(request: Request) -> Page:

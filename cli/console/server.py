@@ -22,16 +22,20 @@ from yarl import URL
 from cli.api.conditions import find_condition
 from cli.api.connection import CommandError, format_api_error
 from cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
+from cli.console.wording import in_console_terms
 from cli.doctor.storage import find_storage_problem
 from cli.record.access import is_partial
 from cli.record.store import summarize_status
+from cli.zone.setting import SOA_SETTINGS
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
 from kube.http_server import HttpLimits, is_trusted_host
 from kube.text import pluralize
+from standalone.up.console_login import Login, LoginStore
 
 MAX_FORM_BYTES: Final = 8 * 2**20
 LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, shutdown_s=1)
 COOKIE: Final = "dns-api-console"
+SAVED_SESSION_S: Final = 30 * 86400
 HEADERS: Final = {
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
     "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
@@ -75,11 +79,11 @@ View = Callable[[Request], Awaitable[Page | Redirect | web.Response]]
 
 
 class Console:
-    def __init__(self, cluster: Cluster, token: str, views: Mapping[str, View]) -> None:
+    """The web application. `login` is a store, or the token of a login that ends with the process."""
+
+    def __init__(self, cluster: Cluster, login: LoginStore | str, views: Mapping[str, View]) -> None:
         self._cluster = cluster
-        self._token = token
-        self._session, self._csrf = secrets.token_urlsafe(), secrets.token_urlsafe()
-        self._root = f"/{secrets.token_hex(8)}"
+        self._logins = LoginStore(Login(token=login)) if isinstance(login, str) else login
         self._messages: dict[str, str] = {}
         self._templates = jinja2.Environment(
             loader=jinja2.PackageLoader("cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
@@ -87,19 +91,25 @@ class Console:
         self._templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
         functions = (dnssec_status, find_condition, is_partial, summarize_status, zone_path)
         self._templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
+        self._templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
         self.app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)
         self.app.on_response_prepare.append(_add_headers)
         self.app.router.add_static("/static", Path(__file__).parent / "static")
         for method in ("GET", "POST"):
             self.app.router.add_route(method, "/", self._login)
             for path, view in {**views, "/logout": self._logout}.items():
-                self.app.router.add_route(method, self._root + path, partial(self._serve, view))
+                self.app.router.add_route(method, "/{root:[0-9a-f]{16}}" + path, partial(self._serve, view))
+
+    @property
+    def _root(self) -> str:
+        return f"/{self._logins.current().root}"
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        if not is_trusted_host(request.host, ()):
+        # With TLS, the browser rejects a name that is not in the certificate, which prevents DNS rebinding.
+        if not request.secure and not is_trusted_host(request.host, ()):
             raise web.HTTPForbidden(text="This Host header is not allowed. Use localhost or an IP address.")
-        own = f"http://{request.host}"
+        own = f"{request.scheme}://{request.host}"
         if request.headers.get("Origin", own) != own:
             raise web.HTTPForbidden(text="Cross-origin requests are not allowed.")
         if request.path != "/" and not request.path.startswith("/static/") and not self._has_session(request):
@@ -110,25 +120,36 @@ class Console:
             return self._render(request, Page("error", error.status, title=error.reason, lines=[error.text]))
 
     def _has_session(self, request: web.Request) -> bool:
-        return _matches(request.cookies.get(COOKIE, ""), self._session)
+        login = self._logins.current()
+        return _matches(request.cookies.get(COOKIE, ""), login.session) and request.path.startswith(f"/{login.root}/")
 
     async def _login(self, request: web.Request) -> web.Response:
         token = (await _read_form(request)).get("token", "").strip().rpartition("token=")[2]
-        if not _matches(token, self._token):
-            errors = {"token": "This token is not valid. It changes at every start."} if token else {}
+        login, is_saved = self._logins.current(), self._logins.is_persistent
+        if not _matches(token, login.token):
+            fix = "Get the current one with `dns-api console --url`." if is_saved else "It changes at every start."
+            errors = {"token": f"This token is not valid. {fix}"} if token else {}
             return self._render(request, Page("login", 401, errors=errors))
-        response = web.Response(status=303, headers={"Location": f"{self._root}/"})
-        response.set_cookie(COOKIE, self._session, path=f"{self._root}/", httponly=True, samesite="Lax")
+        response = web.Response(status=303, headers={"Location": f"/{login.root}/"})
+        response.set_cookie(
+            COOKIE,
+            login.session,
+            path=f"/{login.root}/",
+            max_age=SAVED_SESSION_S if is_saved else None,
+            secure=request.secure,
+            httponly=True,
+            samesite="Lax",
+        )
         return response
 
     async def _logout(self, request: Request) -> web.Response:
         if request.is_post:
-            self._session = secrets.token_urlsafe()
+            self._logins.save(self._logins.current().signed_out())
         return web.Response(status=303, headers={"Location": "/"})
 
     async def _serve(self, view: View, request: web.Request) -> web.Response:
         form, is_post = await _read_form(request), request.method == "POST"
-        if is_post and not _matches(form.pop("csrf", ""), self._csrf):
+        if is_post and not _matches(form.pop("csrf", ""), self._logins.current().csrf):
             raise web.HTTPForbidden(text="The form has no valid CSRF token. Reload the page and try again.")
         if is_post:  # A Zone may have been re-created with another domain or provider.
             self._cluster.partial_zones.clear()
@@ -137,13 +158,15 @@ class Console:
         except KubeError as error:
             result = self._error_page(error)
         except CommandError as error:
-            result = Page("error", 422, title="The request failed", lines=str(error).splitlines())
+            result = Page("error", 422, title="The request failed", lines=in_console_terms(str(error)).splitlines())
         if isinstance(result, Redirect):
             self._messages = {self._root + URL(result.path).path: result.message}
             return web.Response(status=303, headers={"Location": self._root + result.path})
         if isinstance(result, Page):
             message = self._messages.pop(request.path, "")
             storage_problem = None if result.template == "error" else await self._find_storage_problem()
+            if zone := result.context.get("zone"):
+                result.context["has_withdrawals"] = await self._cluster.has_withdrawals(zone)
             return self._render(request, result, form=form, message=message, storage_problem=storage_problem)
         return result
 
@@ -172,7 +195,11 @@ class Console:
 
     def _render(self, request: web.Request, page: Page, **shared: Any) -> web.Response:
         if self._has_session(request):
-            shared |= {"root": self._root, "csrf": self._csrf, "server": self._cluster.connection.server}
+            shared |= {
+                "root": self._root,
+                "csrf": self._logins.current().csrf,
+                "server": self._cluster.connection.server,
+            }
         context = {"form": {}, "errors": {}, "request": request, **shared, **page.context}
         context["ui"] = self._templates.get_template("ui.html").make_module(context)
         text = self._templates.get_template(f"{page.template}.html").render(context)

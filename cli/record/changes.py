@@ -207,6 +207,14 @@ class ZoneEditor:
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
         return Change(None, Record(manifest, self._domain), self._glue.get((name, kind)))
 
+    def set_ttl(self, record: Record, ttl: int) -> Change:
+        """Change only the TTL, also of an alias."""
+        spec = record.manifest["spec"] | {"ttl": ttl}
+        options = spec.pop("options", {})
+        if kept := {name: value for name, value in options.items() if name != "ttl"}:  # Cloudflare's automatic TTL.
+            spec["options"] = kept
+        return self._change(record, replace(record, manifest=record.manifest | {"spec": spec}))
+
     def remove(self, record: Record) -> Change:
         return self._change(record, None)
 

@@ -28,6 +28,7 @@ from cli.record.changes import (
     wait_for_changes,
 )
 from cli.record.glue import read_glue
+from cli.record.retention import find_retention_warnings
 from cli.record.store import Record, get_zone, guard_message, infer_zone, list_records, record_namespace, relative_name
 from cli.record.values import InputError, parse_ttl, parse_type
 from cli.table import TableWriter
@@ -286,6 +287,8 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
         elif flags.wait:
             await wait_unless_blocked(client, zone, changes, "change", flags.timeout_s, discard=len(changes) == 1)
         _report_changes(changes, flags)
+        for warning in await find_retention_warnings(client, zone, changes):
+            typer.echo(f"warning: {warning}", err=True)
         return 0
 
     run_with_client(connection, run)

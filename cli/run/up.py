@@ -32,6 +32,7 @@ from standalone.apiserver.server import ListenError as ApiListenError
 from standalone.store.errors import DataDirError
 from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE, UpConfig
 from standalone.up.console import UpConsole
+from standalone.up.console_tls import ConsoleCertificate
 from standalone.up.run import up
 from standalone.up.web_console import DEFAULT_PORT
 
@@ -113,6 +114,13 @@ def up_command(
         str,
         typer.Option(help="Web console address. If the port is taken, a free one is used.", metavar="HOST:PORT|off"),
     ] = f"127.0.0.1:{DEFAULT_PORT}",
+    console_certificate: Annotated[
+        Path | None,
+        typer.Option(metavar="FILE", help="PEM certificate chain, which enables HTTPS. Reloaded on change."),
+    ] = None,
+    console_key: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Unencrypted PEM private key of that certificate.")
+    ] = None,
     demo: Annotated[bool, typer.Option("--demo", help="Create the example zone demo.test.")] = False,
     log_level: LogLevelOption = LogLevel.WARNING,
     log_format: LogFormatOption = LogFormat.TEXT,
@@ -139,6 +147,7 @@ def up_command(
         manifests=tuple(manifests or ()),
         api=parse_address(api, "--api"),
         web_console=None if console == "off" else parse_address(console, "--console"),
+        console_certificate=_check_certificate(console_certificate, console_key),
         server=server,
         dyndns=dyndns_options.build_config(),
         demo=demo,
@@ -159,6 +168,20 @@ def up_command(
         for text in dict.fromkeys(texts):
             typer.echo(f"error: {text}", err=True)
         raise typer.Exit(1) from error
+
+
+def _check_certificate(chain: Path | None, key: Path | None) -> ConsoleCertificate | None:
+    if chain is None and key is None:
+        return None
+    if chain is None or key is None:
+        raise typer.BadParameter("HTTPS requires both flags", param_hint="--console-certificate, --console-key")
+    certificate = ConsoleCertificate(chain, key)
+    try:
+        certificate.load()
+    except OSError as error:
+        message = f"cannot use the certificate {chain} with the key {key}: {error.strerror}"
+        raise typer.BadParameter(message, param_hint="--console-certificate") from error
+    return certificate
 
 
 def _format_error(error: Exception) -> str:

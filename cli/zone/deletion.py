@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from cli.api.conditions import DeletionGoal
 from cli.backup import dnssec_status
 from cli.record.changes import Change, apply_changes, wait_for
-from cli.record.store import Record, find_owner
+from cli.record.retention import find_retention_warnings
+from cli.record.store import Owner, Record, find_owner
 from cli.zone.lifecycle import delete_dedicated_class
 from cli.zone.manifests import Manifest
 from cli.zone.undelete import annotate_zone
@@ -21,24 +22,33 @@ from kube.objects import ObjectKey
 class Deletion:
     zone: Manifest
     records: Sequence[Record] = ()
+    warnings: Sequence[str] = ()
 
     @property
     def subject(self) -> str:
         return f"zone {self.zone['spec']['domainName']}"
 
     @property
-    def warnings(self) -> list[str]:
-        if not dnssec_status(self.zone).get("ds"):
-            return []
-        return ["the zone is signed; if other servers take it over, remove its DS records from the parent first"]
+    def owners(self) -> list[tuple[str, Owner]]:
+        """What manages the Zone or its records, each with the name of the managed object."""
+        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in self.records)]
+        return [(label, owner) for label, owner in found if owner]
+
+
+async def plan_deletion(client: Client, zone: Manifest, records: Sequence[Record]) -> Deletion:
+    warnings = await find_retention_warnings(client, zone, [Change(each, None) for each in records])
+    if dnssec_status(zone).get("ds"):
+        warnings.append(
+            "the zone is signed; if other servers take it over, first remove its DS records from the parent"
+        )
+    return Deletion(zone, records, warnings)
 
 
 async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> None:
     """Raise CommandError or KubeError unless everything can be deleted, so that a deletion does not stop halfway."""
     zone, records = deletion.zone, deletion.records
-    for label, owner in [(deletion.subject, find_owner(zone)), *((str(each), each.owner) for each in records)]:
-        if owner:
-            owner.require_editable(label, force)
+    for label, owner in deletion.owners:
+        owner.require_editable(label, force)
     await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
     for each in {each.key.namespace: each for each in records}.values():
         await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)

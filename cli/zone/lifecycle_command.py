@@ -24,7 +24,7 @@ from cli.record.store import (
 )
 from cli.record.values import parse_domain
 from cli.zone.arguments import WholeClassOption, ZoneArgument, require_confirmation
-from cli.zone.deletion import Deletion, check_deletion, delete_zone, finish_deletion
+from cli.zone.deletion import Deletion, check_deletion, delete_zone, finish_deletion, plan_deletion
 from cli.zone.lifecycle import (
     ZoneRequest,
     build_zone,
@@ -209,7 +209,7 @@ def delete_command(
 
     async def prepare(client: Client) -> int:
         zone = await get_zone(client, name, connection.namespace)
-        planned.append(Deletion(zone, await list_records(client, [zone], connection.namespace)))
+        planned.append(await plan_deletion(client, zone, await list_records(client, [zone], connection.namespace)))
         flags.require_namespace(zone, planned[0].subject)
         await check_deletion(client, planned[0], force=force)
         return 0

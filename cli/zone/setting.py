@@ -17,11 +17,14 @@ import dns.ttl
 from cli.record.values import InputError, parse_name
 from cli.zone.manifests import Manifest
 from controllers.api.zone_class import ChangeGuard
+from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import DEFAULT_NEGATIVE_TTL_S, parse_parameters
 from zonemodel.hosted_zone import SOATimers
 
 DEFAULT: Final = "default"
 NONE: Final = "none"
+_CLOUD_PROVIDERS: Final = ("route53", "cloudflare")
+_POLICIES: Final = ("Delete", "Retain")
 
 
 class ListMode(Enum):
@@ -41,6 +44,7 @@ class Setting:
         path: Its place in the spec.
         parse: Converts text to the stored value, or to one entry of a list. None removes the field. Raises ValueError.
         default: What applies while the field is absent, for display.
+        choices: The only valid texts, if there are few.
     """
 
     name: str
@@ -51,10 +55,18 @@ class Setting:
     hint: str = ""
     format: Callable[[Any], str] = str
     is_list: bool = False
+    choices: tuple[str, ...] = ()
+    is_for_cloud: bool = False
 
     @property
     def is_hosted_only(self) -> bool:
-        return self.path[0] == "parameters"
+        return self.path[0] == "parameters" and not self.is_for_cloud
+
+    def applies_to(self, zone: Manifest) -> bool:
+        provider = zone["spec"]["provider"]["name"]
+        if self.is_for_cloud:
+            return provider.partition(".")[0] in _CLOUD_PROVIDERS
+        return not self.is_hosted_only or provider == HOSTED
 
     def stored(self, spec: Manifest) -> Any:
         """Return the value in a ZoneClass's spec, or None."""
@@ -151,6 +163,12 @@ def _parse_switch(text: str) -> bool:
     return text == "on"
 
 
+def _parse_policy(text: str) -> str:
+    if text.capitalize() not in _POLICIES:
+        raise ValueError("enter Delete or Retain")
+    return text.capitalize()
+
+
 def _format_switch(value: bool) -> str:
     return "on" if value else "off"
 
@@ -230,6 +248,27 @@ DELETION_PROTECTION: Final = Setting(
     "off",
     "Keeps the records published until you confirm, if their Zone or namespace is deleted with another tool.",
     _format_switch,
+    choices=("on", "off"),
+)
+RECORD_DELETION_POLICY: Final = Setting(
+    "record-deletion-policy",
+    "Record deletion policy",
+    ("parameters", "recordDeletionPolicy"),
+    _parse_policy,
+    "Delete",
+    "With Retain, records that you delete here stay at the provider.",
+    choices=_POLICIES,
+    is_for_cloud=True,
+)
+ZONE_DELETION_POLICY: Final = Setting(
+    "zone-deletion-policy",
+    "Zone deletion policy",
+    ("parameters", "zoneDeletionPolicy"),
+    _parse_policy,
+    "Retain",
+    "With Retain, a zone that you delete here stays at the provider.",
+    choices=_POLICIES,
+    is_for_cloud=True,
 )
 DNSSEC: Final = Setting(
     "dnssec", "DNSSEC", ("parameters", "dnssec", "enabled"), _parse_switch, "off", "", _format_switch
@@ -239,12 +278,17 @@ SETTINGS: Final = {
     for each in (
         *(NAME_SERVERS, ALLOW_TRANSFER, NOTIFY),
         *SOA_SETTINGS,
-        *(GUARD_MIN_RECORDS, CHANGE_GUARD, DELETION_PROTECTION, DNSSEC),
+        *(CHANGE_GUARD, GUARD_MIN_RECORDS, DELETION_PROTECTION, RECORD_DELETION_POLICY, ZONE_DELETION_POLICY, DNSSEC),
     )
 }
 
 Edits = Mapping[str, Sequence[str]]
 """The text that the user entered, by the name of the setting."""
+
+
+def settings_of(zone: Manifest) -> dict[str, Setting]:
+    """Return the settings that a Zone's provider has, by name."""
+    return {name: each for name, each in SETTINGS.items() if each.applies_to(zone)}
 
 
 def normalize(spec: Manifest) -> Manifest:
@@ -264,6 +308,9 @@ def edit_spec(spec: Manifest, edits: Edits, mode: ListMode = ListMode.REPLACE) -
         value = _edit_list(setting, edited, texts, mode) if setting.is_list else _parse_single(setting, texts)
         setting.store(edited, value)
     _complete_guard(edited, edits)
+    if (RECORD_DELETION_POLICY.stored(edited), ZONE_DELETION_POLICY.stored(edited)) == ("Retain", "Delete"):
+        problem = "the records cannot be retained if their zone is deleted; retain the zone too"
+        raise InputError(ZONE_DELETION_POLICY.name, problem)
     if SOA_PRIMARY.name not in edits and _has_lost_primary(spec, edited):
         SOA_PRIMARY.store(edited, None)
     return edited

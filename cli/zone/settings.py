@@ -15,7 +15,7 @@ from typing import Final
 from cli.api.conditions import ConditionGoal, WaitState
 from cli.api.connection import CommandError
 from cli.backup import dnssec_status
-from cli.record.apex import build_apex_records, is_hosted, published_by_key, read_snapshot
+from cli.record.apex import build_apex_records, published_by_key, read_snapshot
 from cli.record.changes import (
     Change,
     ZoneEditor,
@@ -148,6 +148,14 @@ async def read_class(client: Client, zone: Manifest) -> Manifest:
         raise CommandError(f"{subject} were in ZoneClass {key}, which no longer exists; create it again") from None
 
 
+async def read_shared_domains(client: Client, zone: Manifest, zone_class: Manifest) -> list[str]:
+    """Return the domains of the other zones that use a Zone's class, as far as the user can list them."""
+    with suppress(Forbidden):
+        users = await zones_of_class(client, zone_class)
+        return [each["spec"]["domainName"] for each in users if ObjectKey.parse(each) != ObjectKey.parse(zone)]
+    return []
+
+
 async def plan_settings(
     client: Client, zones: Sequence[Manifest], edits: Edits, mode: ListMode = ListMode.REPLACE
 ) -> list[SettingsPlan]:
@@ -161,9 +169,10 @@ async def plan_settings(
 
 def _require_supported(zone: Manifest, edits: Edits) -> None:
     for setting in (SETTINGS[name] for name in edits):
-        if setting.is_hosted_only and not is_hosted(zone):
+        if not setting.applies_to(zone):
             subject = f"zone {zone['spec']['domainName']} uses {zone['spec']['provider']['name']}"
-            raise InputError(setting.name, f"{subject}; change the setting {setting.label!r} at that provider")
+            fix = "; change it at that provider" if setting.is_hosted_only else ""
+            raise InputError(setting.name, f"{subject}, for which dns-api has no setting {setting.label!r}{fix}")
 
 
 async def _plan_class(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, fields
 from typing import Annotated, Any
 
@@ -14,16 +13,25 @@ from cli.api.connection import CommandError, run_with_client
 from cli.backup import dnssec_status
 from cli.flags import OutputFormat, print_data
 from cli.output import escape_line
-from cli.record.apex import is_hosted, read_apex_records
+from cli.record.apex import read_apex_records
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
 from cli.record.store import get_zone, guard_message, list_records, summarize_status
 from cli.table import TableWriter
 from cli.verify import SystemNamespaceOption
 from cli.zone.arguments import WholeClassOption, YesOption, ZoneArgument, require_confirmation
 from cli.zone.delegation import Delegation, build_delegation
-from cli.zone.lifecycle import zones_of_class
 from cli.zone.manifests import Manifest, class_key
-from cli.zone.setting import CHANGE_GUARD, DNSSEC, GUARD_MIN_RECORDS, NAME_SERVERS, SETTINGS, Edits, ListMode, normalize
+from cli.zone.setting import (
+    CHANGE_GUARD,
+    DNSSEC,
+    GUARD_MIN_RECORDS,
+    NAME_SERVERS,
+    SETTINGS,
+    Edits,
+    ListMode,
+    normalize,
+    settings_of,
+)
 from cli.zone.settings import (
     SYSTEM_NAMESPACE,
     SettingsPlan,
@@ -31,10 +39,10 @@ from cli.zone.settings import (
     check_settings,
     plan_settings,
     read_class,
+    read_shared_domains,
     wait_for_settings,
 )
 from kube.client import Client
-from kube.errors import Forbidden
 from kube.objects import ObjectKey
 
 
@@ -75,11 +83,8 @@ async def _read_settings(client: Client, zone: Manifest) -> dict[str, Any]:
     except CommandError as error:
         typer.echo(f"warning: {error}", err=True)
         return {"settings": {}, "sharedWith": []}
-    spec, others = normalize(zone_class["spec"]), list[str]()
-    with suppress(Forbidden):
-        users = await zones_of_class(client, zone_class)
-        others = [each["spec"]["domainName"] for each in users if ObjectKey.parse(each) != ObjectKey.parse(zone)]
-    settings = {name: each.shown(spec) for name, each in SETTINGS.items() if is_hosted(zone) or not each.is_hosted_only}
+    spec, others = normalize(zone_class["spec"]), await read_shared_domains(client, zone, zone_class)
+    settings = {name: each.shown(spec) for name, each in settings_of(zone).items()}
     if not CHANGE_GUARD.texts(spec):
         del settings[GUARD_MIN_RECORDS.name]
     return {"settings": settings, "sharedWith": others}
@@ -155,6 +160,12 @@ class SettingFlags:
             "--deletion-protection/--no-deletion-protection",
             help="Keep the records of a deleted Zone or namespace until the deletion is confirmed.",
         ),
+    ] = None
+    record_deletion_policy: Annotated[
+        str | None, typer.Option(metavar="Delete|Retain", help="What a cloud provider does with deleted records.")
+    ] = None
+    zone_deletion_policy: Annotated[
+        str | None, typer.Option(metavar="Delete|Retain", help="What a cloud provider does with a deleted zone.")
     ] = None
 
     @property

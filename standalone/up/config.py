@@ -11,6 +11,7 @@ from controllers.apps.update.dyndns_server import DyndnsConfig
 from controllers.providers.registration import EnabledProvider
 from controllers.providers.shared.health.monitor import HealthConfig
 from server.config import ServerConfig
+from standalone.up.console_tls import ConsoleCertificate
 
 SYSTEM_NAMESPACE: Final = "dns-api-system"
 SERVER_SERVICE: Final = "dns-api-server"
@@ -31,6 +32,7 @@ class UpConfig:
     api: tuple[str, int] = ("127.0.0.1", 6443)
     web_console: tuple[str, int] | None = None
     dyndns: DyndnsConfig | None = None
+    console_certificate: ConsoleCertificate | None = None
     demo: bool = False
     prune: bool = False
     providers: tuple[EnabledProvider, ...] = ()

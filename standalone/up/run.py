@@ -265,7 +265,7 @@ async def _start_web_console(stack: AsyncExitStack, config: UpConfig, name_serve
         listener = stack.enter_context(bind(*config.web_console))
     except OSError as error:
         return f"off: {error.strerror}; check --console"
-    launcher = ConsoleLauncher(listener, config.kubeconfig, lambda: count_responses(name_server.counters))
+    launcher = ConsoleLauncher(listener, config, lambda: count_responses(name_server.counters))
     await stack.enter_async_context(_run_in_background(launcher.run()))
     return launcher.url
 

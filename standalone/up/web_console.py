@@ -1,7 +1,7 @@
 """Socket activation of the web console.
 
 `up` only binds the port. The first connection starts `dns-api console` as a child process, so the console adds nothing
-to startup and never competes with DNS or the controllers for the event loop. The child reads its token and then query
+to startup and never competes with DNS or the controllers for the event loop. The child reads its settings and then query
 counts from standard input, and exits when that closes.
 """
 
@@ -9,19 +9,23 @@ from __future__ import annotations
 
 import asyncio
 import os
-import secrets
 import socket
 import sys
 import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from pathlib import Path
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import orjson
 import structlog
 from yarl import URL
+
+from standalone.up.console_login import LOGIN_FILE, LoginStore
+from standalone.up.console_tls import ConsoleCertificate
+
+if TYPE_CHECKING:  # The console imports this module, but needs no controllers.
+    from standalone.up.config import UpConfig
 
 DEFAULT_PORT: Final = 8053
 SAMPLE_INTERVAL_S: Final = 5
@@ -45,22 +49,43 @@ def bind(host: str, port: int) -> socket.socket:
     return socket.create_server((host, 0), family=family)
 
 
-def login_url(listener: socket.socket, token: str) -> str:
+def origin_of(listener: socket.socket, certificate: ConsoleCertificate | None = None) -> str:
     host, port = listener.getsockname()[:2]
     host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
-    return str(URL.build(scheme="http", host=host, port=port, path="/", query={"token": token}))
+    if certificate:
+        return str(URL.build(scheme="https", host=certificate.find_host(host), port=port))
+    return str(URL.build(scheme="http", host=host, port=port))
+
+
+def _is_journal() -> bool:
+    """Return whether standard output goes to systemd's journal, which other users can read (systemd.exec(5))."""
+    with suppress(OSError):
+        status = os.fstat(1)
+        return os.environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
+    return False
 
 
 class ConsoleLauncher:
     """Starts the console on demand, and again if it exits."""
 
-    def __init__(self, listener: socket.socket, kubeconfig: Path, count: Callable[[], Mapping[str, float]]) -> None:
+    def __init__(self, listener: socket.socket, config: UpConfig, count: Callable[[], Mapping[str, float]]) -> None:
         self._listener = listener
-        self._kubeconfig = kubeconfig
+        self._config = config
         self._count = count
-        self._token = secrets.token_urlsafe(24)
+        self._login_file = config.data_dir / LOGIN_FILE
+        self._logins = LoginStore.open(self._login_file, origin_of(listener, config.console_certificate))
         self._unsent: deque[bytes] = deque(maxlen=MAX_SAMPLES)
-        self.url = login_url(listener, self._token)
+
+    @property
+    def url(self) -> str:
+        """The sign-in URL, or how to get it if printing it would put the token in a log."""
+        login = self._logins.current()
+        return f"{login.origin} (to sign in, run `dns-api console --url`)" if _is_journal() else login.url
+
+    def _format_settings(self) -> bytes:
+        certificate = self._config.console_certificate
+        files = [certificate.chain, certificate.key] if certificate else None
+        return orjson.dumps([self._logins.current(), self._login_file, files], default=str) + b"\n"
 
     async def run(self) -> None:
         loop, connecting = asyncio.get_running_loop(), asyncio.Event()
@@ -87,7 +112,7 @@ class ConsoleLauncher:
     async def _run_child(self) -> None:
         fd = self._listener.fileno()
         # -P keeps modules in the working directory from being imported.
-        arguments = ["-P", "-m", "cli.main", "console", f"--kubeconfig={self._kubeconfig}", f"--socket-fd={fd}"]
+        arguments = ["-P", "-m", "cli.main", "console", f"--kubeconfig={self._config.kubeconfig}", f"--socket-fd={fd}"]
         child = await asyncio.create_subprocess_exec(
             sys.executable,
             *arguments,
@@ -98,7 +123,7 @@ class ConsoleLauncher:
         )
         assert child.stdin is not None
         try:
-            child.stdin.write(f"{self._token}\n".encode())
+            child.stdin.write(self._format_settings())
             while child.returncode is None:
                 child.stdin.write(b"".join(self._unsent))
                 self._unsent.clear()

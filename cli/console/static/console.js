@@ -24,10 +24,27 @@ async function refresh() {
     $("#stale").hidden = Boolean(fresh);
     if (!fresh || fresh.isEqualNode(region)) continue;
     const focused = region.querySelector("a:focus")?.href;
+    const checked = new Set([...region.querySelectorAll("input:checked")].map((box) => box.name));
+    for (const box of fresh.querySelectorAll("[type=checkbox]")) box.checked = checked.has(box.name);
     region.replaceWith(fresh);
     [...fresh.querySelectorAll("a")].find((link) => link.href === focused)?.focus();
   }
+  showSelection();
 }
+
+function showSelection(event) {
+  if (!$("#selection")) return;
+  const all = $("[name=all]");
+  const boxes = [...document.querySelectorAll("[name^='select:']")];
+  if (event?.target === all) for (const box of boxes) box.checked = all.checked;
+  else if (all && boxes.some((box) => !box.checked)) all.checked = false;
+  const count = all?.checked ? Number(all.dataset.count) : boxes.filter((box) => box.checked).length;
+  $("#selection").hidden = !count;
+  if ($("#selected").textContent !== `${count} selected`) $("#selected").textContent = `${count} selected`;
+}
+addEventListener("change", showSelection);
+addEventListener("pageshow", showSelection);
+showSelection();
 
 async function poll() {
   if (!document.hidden) await refresh();
@@ -54,6 +71,6 @@ $("[aria-invalid]")?.focus();
 
 addEventListener("submit", (event) => {
   if (event.target.ariaBusy) event.preventDefault();
-  else if (event.target.method === "post") event.target.ariaBusy = "true";
+  else if (event.target.method === "post" && !event.submitter?.matches("[data-download]")) event.target.ariaBusy = "true";
 });
 addEventListener("pageshow", () => $("[aria-busy]")?.removeAttribute("aria-busy"));

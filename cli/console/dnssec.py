@@ -1,0 +1,60 @@
+"""The DNSSEC page of a hosted zone."""
+
+from __future__ import annotations
+
+import io
+import zipfile
+from collections.abc import Mapping
+from typing import Any
+
+from aiohttp import web
+
+from cli.api.connection import CommandError
+from cli.console.changes import _collect
+from cli.console.cluster import dnssec_status, zone_path
+from cli.console.server import Page, Redirect, Request
+from cli.console.settings import read_own_zone, review_settings
+from cli.zone.dnssec_keys import ExportedKeys, awaits_ds_removal, confirm_no_ds, export_keys, start_rollover
+from cli.zone.manifests import Manifest
+from cli.zone.setting import DNSSEC
+from controllers.providers.hosted.dnssec.keys import Role
+from kube.objects import ObjectKey
+
+
+async def dnssec(request: Request) -> Page | Redirect | web.Response:
+    zone, errors = await read_own_zone(request), dict[str, str]()
+    status = dnssec_status(zone)
+    if request.is_post and "back" not in request.form:
+        with _collect(errors):
+            return await _act(request, zone, status)
+    shown = {"signing": status, "awaits_ds_removal": bool(status) and awaits_ds_removal(status)}
+    return Page("dnssec", 422 if errors else 200, zone=zone, errors=errors, **shown)
+
+
+async def _act(request: Request, zone: Manifest, status: Mapping[str, Any]) -> Page | Redirect | web.Response:
+    client, domain, path = request.cluster.client, zone["spec"]["domainName"], f"{zone_path(zone)}/dnssec"
+    if DNSSEC.name in request.form:
+        return await review_settings(request, zone, {DNSSEC.name: [request.field(DNSSEC.name)]}, path)
+    if not status.get("keys"):
+        raise CommandError(f"{domain} has no keys. Sign it first.")
+    if "export" in request.form:
+        namespace, _, name = status["secret"].rpartition("/")
+        archive = _archive(await export_keys(client, domain, ObjectKey(namespace, name)))
+        disposition = f"attachment; filename={request.path['zone']}-keys.zip"
+        return web.Response(body=archive, content_type="application/zip", headers={"Content-Disposition": disposition})
+    if "no-ds" in request.form:
+        await confirm_no_ds(client, domain, status)
+        return Redirect(path, "Confirmed. The zone becomes unsigned after cached keys expire.")
+    role = Role.KSK if request.field("rollover") == Role.KSK else Role.ZSK
+    if request.field("rollover") != role:
+        raise CommandError("Select an action.")
+    return Redirect(path, f"Requested a rollover of {role} {await start_rollover(client, domain, status, role)}.")
+
+
+def _archive(exported: ExportedKeys) -> bytes:
+    files = dict(exported.files) | ({"WARNING.txt": f"{exported.warning}\n"} if exported.warning else {})
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        for name, text in files.items():
+            archive.writestr(name, text)  # Entries get mode 600.
+    return buffer.getvalue()

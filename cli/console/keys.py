@@ -1,0 +1,74 @@
+"""The page for a zone's update keys. A secret is shown only in the response that creates it."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from cli.api.connection import CommandError
+from cli.console.changes import _collect, _record_namespace
+from cli.console.cluster import zone_path
+from cli.console.server import Page, Redirect, Request
+from cli.console.wording import in_console_terms
+from cli.key_formats import KeyFormat, format_key
+from cli.record.values import InputError
+from cli.update_keys import KeyRequest, create_key, delete_key, find_server
+from cli.zone.manifests import Manifest, zone_ref_key
+from controllers.api.update_key import UPDATE_KEYS
+from controllers.core.providercontract.field import is_subdomain
+from kube.errors import AlreadyExists
+from kube.objects import ObjectKey
+
+
+async def keys(request: Request) -> Page | Redirect:
+    zone, errors = await request.cluster.zone(request.path), dict[str, str]()
+    listed = await request.cluster.list_visible(UPDATE_KEYS, request.path["namespace"])
+    found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
+    revoked = found.get(request.field("revoke"))
+    if request.is_post:
+        with _collect(errors):
+            if "revoke" not in request.form:
+                return await _create(request, zone)
+            if revoked:
+                await delete_key(request.cluster.client, ObjectKey.parse(revoked))
+            return Redirect(f"{zone_path(zone)}/keys", "Revoked the key. Its records are kept.")
+    shown = {"keys": found, "revoked": revoked, "formats": list(KeyFormat)}
+    return Page("keys", 422 if errors else 200, zone=zone, errors=errors, **shown)
+
+
+async def _create(request: Request, zone: Manifest) -> Page:
+    client, name = request.cluster.client, request.field("name")
+    if not is_subdomain(name):
+        raise InputError("name", "use lowercase letters, digits and hyphens, such as router")
+    try:
+        output = KeyFormat(request.field("client"))
+    except ValueError:
+        raise InputError("client", "select a client from the list") from None
+    if "acme" in request.form and request.field("types"):
+        raise InputError("types", "a key for certificates can change only TXT records; leave this empty")
+    wanted = KeyRequest(
+        ObjectKey(_record_namespace(request, zone), name),
+        str(ObjectKey.parse(zone)),
+        names=_split(request.field("names")),
+        types=_split(request.field("types")),
+        acme="acme" in request.form,
+        adopt="adopt" in request.form,
+        dyndns=output is KeyFormat.DYNDNS,
+    )
+    server = None
+    with suppress(CommandError):
+        server = await find_server(client)
+    if output.needs_server and server is None:
+        raise InputError("client", "the address for updates is unknown; select nsupdate, and enter it in your client")
+    try:
+        created = await create_key(client, wanted)
+    except AlreadyExists:
+        raise InputError(
+            "name", f"namespace {wanted.key.namespace} already has this key; choose another name"
+        ) from None
+    configuration = format_key(output, created.credentials, server if output.needs_server else None)
+    warnings = list(map(in_console_terms, created.warnings))
+    return Page("key_created", zone=zone, configuration=configuration, warnings=warnings, address=server)
+
+
+def _split(text: str) -> list[str]:
+    return text.replace(",", " ").split()

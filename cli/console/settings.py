@@ -1,0 +1,120 @@
+"""Pages that change a zone's settings, or delete or undelete it."""
+
+from __future__ import annotations
+
+import hashlib
+from contextlib import suppress
+from typing import Final
+
+from cli.api.connection import CommandError
+from cli.console.changes import WAIT_S, _collect, _lines, _plan_page, _version
+from cli.console.cluster import zone_path
+from cli.console.server import Page, Redirect, Request
+from cli.record.access import is_partial
+from cli.zone.deletion import check_deletion, delete_zone, finish_deletion, plan_deletion
+from cli.zone.manifests import Manifest
+from cli.zone.setting import SETTINGS, Edits, normalize, settings_of
+from cli.zone.settings import (
+    SettingsPlan,
+    apply_settings,
+    check_settings,
+    plan_settings,
+    read_class,
+    read_shared_domains,
+    wait_for_settings,
+)
+from cli.zone.undelete import undelete_zone
+from kube.errors import KubeError
+from kube.text import pluralize
+
+LIFE_CYCLE_WAIT_S: Final = 60
+"""How long a request waits for a Zone to disappear. The steps that follow cannot be left to the live status."""
+
+
+async def read_own_zone(request: Request) -> Manifest:
+    """Return the Zone of the page. Raises CommandError if it is only shared with the user."""
+    zone = await request.cluster.zone(request.path)
+    if is_partial(zone):
+        raise CommandError(f"Only the owner of {zone['spec']['domainName']} can use this page.")
+    return zone
+
+
+async def settings(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
+    if request.is_post and "back" not in request.form:
+        with _collect(errors):
+            return await review_settings(request, zone, _read_edits(request), f"{zone_path(zone)}/settings")
+    try:
+        zone_class = await read_class(client, zone)
+    except CommandError as error:
+        return Page("settings", zone=zone, unreadable=str(error))
+    spec, shown = normalize(zone_class["spec"]), settings_of(zone)
+    current = {name: "\n".join(each.shown(spec) if each.choices else each.texts(spec)) for name, each in shown.items()}
+    form = current | {f"was-{name}": text for name, text in current.items()} | dict(request.form)
+    others = await read_shared_domains(client, zone, zone_class)
+    return Page("settings", 422 if errors else 200, zone=zone, errors=errors, form=form, settings=shown, others=others)
+
+
+def _read_edits(request: Request) -> Edits:
+    """Return the fields that the user changed, so that saving does not undo what someone else changed meanwhile."""
+    edits = {}
+    for name, setting in SETTINGS.items():
+        if name in request.form and request.field(name) != request.field(f"was-{name}"):
+            edits[name] = request.field(name).split() if setting.is_list else [request.field(name)]
+    return edits
+
+
+async def review_settings(request: Request, zone: Manifest, edits: Edits, destination: str) -> Page | Redirect:
+    """Show the plan for `edits`, or apply it if the request confirms that plan."""
+    client = request.cluster.client
+    (plan,) = await plan_settings(client, [zone], edits)
+    if plan.is_empty and not _notes(plan):
+        return Redirect(destination, "The settings are unchanged.")
+    await check_settings(client, plan)
+    if request.field("confirm") != plan.token:
+        conflict = "confirm" in request.form
+        shown = {"plan": plan, "notes": _notes(plan), "conflict": conflict, "destination": destination}
+        return Page("settings_plan", 409 if conflict else 200, zone=zone, **shown)
+    applied, state = await apply_settings(client, plan), "They are not in effect yet; see the zone's status."
+    with suppress(KubeError):  # The write succeeded even if the user cannot watch it.
+        if not await wait_for_settings(client, applied, WAIT_S, request.cluster.system_namespace):
+            state = "They are in effect."
+    return Redirect(destination, f"Saved the settings. {state}")
+
+
+def _notes(plan: SettingsPlan) -> list[str]:
+    notes = [note for each in plan.zones for note in each.notes]
+    if plan.others:
+        notes.append(
+            f"This also changes {plan.others}, because ZoneClass {plan.key} holds the settings of all of them."
+        )
+    if plan.owner and plan.settings:
+        notes.append(f"ZoneClass {plan.key} is managed by {plan.owner.name}, which may undo this; {plan.owner.hint}.")
+    return notes
+
+
+async def delete(request: Request) -> Page | Redirect:
+    client, zone = request.cluster.client, await read_own_zone(request)
+    deletion = await plan_deletion(client, zone, await request.cluster.records(zone))
+    await check_deletion(client, deletion, force=True)
+    versions = [zone["metadata"]["uid"], *map(_version, deletion.records)]
+    token = hashlib.sha256(repr(versions).encode()).hexdigest()
+    if request.is_post and request.field("confirm") == token:
+        await delete_zone(client, deletion)
+        if await finish_deletion(client, zone, LIFE_CYCLE_WAIT_S):
+            return Redirect("/", f"The deletion of {deletion.subject} has started.")
+        return Redirect("/", f"Deleted {deletion.subject}.")
+    rows = [(each.name, each.type, _lines(each), list[str]()) for each in deletion.records]
+    notes = ["This cannot be undone, except from a backup.", *deletion.warnings]
+    notes += (f"{label} is managed by {owner.name}, which may create it again" for label, owner in deletion.owners)
+    return _plan_page(
+        request, zone, token, rows=rows, notes=notes, heading=f"Delete {deletion.subject}", verb="Delete zone"
+    )
+
+
+async def undelete(request: Request) -> Redirect:
+    client, zone = request.cluster.client, await read_own_zone(request)
+    if not request.is_post:
+        return Redirect(zone_path(zone), "")
+    restored = await undelete_zone(client, zone, await request.cluster.records(zone), LIFE_CYCLE_WAIT_S, dry_run=False)
+    return Redirect(zone_path(zone), f"Restored the zone and {pluralize(len(restored) - 1, 'deleted record set')}.")
