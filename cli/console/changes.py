@@ -99,29 +99,42 @@ def _lines(record: Record | None) -> list[str]:
 async def create_zone(request: Request) -> Page | Redirect:
     client, errors = request.cluster.client, dict[str, str]()
     namespace = request.field("namespace") or request.cluster.namespace
-    if request.is_post:
+    reverse = reverse_zones(request.field("zone"))
+    several = reverse if len(reverse) > 1 else []
+    if request.is_post and (not several or request.field("all") == request.field("zone")):
         with _collect(errors):
-            domain = parse_domain(request.field("zone"))
-            if any(
-                each["spec"]["domainName"] == domain for each in await Reader(client, namespace).list_visible(ZONES)
-            ):
-                raise InputError("zone", f"a Zone for {domain} already exists")
-            wanted = lifecycle.ZoneRequest(
-                Fqdn(domain),
-                namespace,
-                zone_class=request.field("class") or None,
-                provider=lifecycle.parse_provider(request.field("provider")),
-                name_servers=request.field("servers").split(),
-                dnssec="dnssec" in request.form,
-            )
-            zone = await lifecycle.create_zone(client, await lifecycle.build_zone(client, wanted))
-            await wait_for(client, ZONES, [zone], is_served, WAIT_S)
-            return Redirect(zone_path(zone), f"Created {domain}.")
+            return await _create_zones(request, several or [parse_domain(request.field("zone"))], namespace)
     try:
         classes = [str(ObjectKey.parse(each)) for each in await Reader(client, namespace).list_visible(ZONE_CLASSES)]
     except Forbidden:
         classes = []
-    return Page("create_zone", 422 if errors else 200, errors=errors, classes=classes, default_namespace=namespace)
+    shown = {"classes": classes, "default_namespace": namespace, "several": several}
+    return Page("create_zone", 422 if errors else 200, errors=errors, **shown)
+
+
+async def _create_zones(request: Request, domains: Sequence[str], namespace: str) -> Redirect:
+    client = request.cluster.client
+    existing = {each["spec"]["domainName"] for each in await Reader(client, namespace).list_visible(ZONES)}
+    if existing.issuperset(domains):
+        raise InputError("zone", f"a Zone for {domains[0]} already exists; open it from the list of zones")
+    created = [await _create_zone(request, Fqdn(each), namespace) for each in domains if each not in existing]
+    await wait_for(client, ZONES, created, is_served, WAIT_S)
+    if len(domains) > 1:
+        return Redirect("/", f"Created {pluralize(len(created), 'reverse zone')}.")
+    return Redirect(zone_path(created[0]), f"Created {domains[0]}.")
+
+
+async def _create_zone(request: Request, domain: Fqdn, namespace: str) -> Manifest:
+    wanted = lifecycle.ZoneRequest(
+        domain,
+        namespace,
+        zone_class=request.field("class") or None,
+        provider=lifecycle.parse_provider(request.field("provider")),
+        name_servers=request.field("servers").split(),
+        dnssec="dnssec" in request.form,
+    )
+    client = request.cluster.client
+    return await lifecycle.create_zone(client, await lifecycle.build_zone(client, wanted))
 
 
 async def _read_selected(request: Request, records: Sequence[Record]) -> Record | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import groupby
@@ -25,9 +26,10 @@ from cli.api.discovery import ResourceMapper, complete_resource_type, parse_reso
 from cli.flags import parse_duration, with_option_groups
 from cli.objects.apply import print_document_error
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
+from controllers.api.group import MOVE_TO, ZONES
 from kube.client import Client, PropagationPolicy
 from kube.documents import Document, read_documents
-from kube.errors import KubeError, NotFound, RetryableError
+from kube.errors import Forbidden, KubeError, NotFound, RetryableError
 from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 
@@ -155,10 +157,28 @@ async def _plan_stages(client: Client, kinds: ResourceMapper, request: DeleteReq
             raise CommandError(f"{bare[0]}: specify object names, a selector with -l, or --all")
         return [list(dict.fromkeys(await resolve_objects(client, args, request.namespace, request.selector)))]
     ordered = sorted(request.documents, key=lambda each: -each.stage)
-    return [
+    stages = [
         list(dict.fromkeys(_document_ref(kinds, document, request.namespace) for document in stage))
         for _, stage in groupby(ordered, key=lambda each: each.stage)
     ]
+    for number, stage in enumerate(stages, start=1):
+        if await _hands_over_domain(client, [each.key for each in stage if each.kind.ref == ZONES]):
+            # The RecordSets of a Zone that is renamed or moved stay until the Zone is deleted too.
+            return [[each for earlier in stages[:number] for each in earlier], *stages[number:]]
+    return stages
+
+
+async def _hands_over_domain(client: Client, zones: Sequence[ObjectKey]) -> bool:
+    """Return whether one of these Zones has a successor: in another namespace, or with its domain in the same one."""
+    for namespace in {key.namespace for key in zones}:
+        with suppress(Forbidden):
+            listed = (await client.list(ZONES, namespace=namespace)).items
+            deleted = [each for each in listed if ObjectKey.parse(each) in zones]
+            staying = {each["spec"]["domainName"] for each in listed if ObjectKey.parse(each) not in zones}
+            for zone in deleted:
+                if MOVE_TO in zone["metadata"].get("annotations", {}) or zone["spec"]["domainName"] in staying:
+                    return True
+    return False
 
 
 def _document_ref(kinds: ResourceMapper, document: Document, namespace: str) -> ObjectRef:

@@ -107,3 +107,14 @@ def test_rejected_deletion_prints_the_reason(cluster_cli: Cli) -> None:
 @pytest.mark.parametrize("args", [[], ["cm", "x", "-f", "-"]])
 def test_delete_requires_either_names_or_manifests(cli: Cli, args: list[str]) -> None:
     assert "specify either TYPE and names, or manifests with -f" in cli.fails("delete", *args, code=2)
+
+
+def test_manifests_of_a_renamed_zone_are_deleted_together(cli: Cli, served_zone: str) -> None:
+    old, copy = to_yaml(zone(served_zone), record_set("www")), record_set("copy", owner="www")
+    copy["spec"]["zoneRef"]["name"] = "renamed"
+    cli.ok("apply", "-f", "-", stdin=old)
+    cli.ok("wait", "recordset/www")
+    cli.ok("apply", "-f", "-", stdin=to_yaml(zone(served_zone, "renamed"), copy))
+    cli.ok("wait", "zone/renamed", "--for=condition=Accepted=False")
+    cli.ok("delete", "-f", "-", "--timeout=60s", stdin=old)
+    cli.ok("wait", "recordset/copy")

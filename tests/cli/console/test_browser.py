@@ -106,6 +106,7 @@ async def test_first_zone_and_api_outage(page: Page, tmp_path: Path) -> None:
             await page.goto(address)
             await user.fill(token=token)
             await user.click("Sign in", "Diagnostics")
+            await user.sees("passed", "#summary")
             await user.sees("up to date")
             await user.click("Zones", "Create your first zone")
             await user.fill(zone="Home.Example.")
@@ -159,12 +160,15 @@ async def test_edit_conflict_trace_delete_and_rollback(user: User, cli: Cli) -> 
     await user.click("Apply")
     await user.resolves("www", "192.0.2.3")
 
-    await user.click("Withdrawals")
+    await expect(user.page.locator(".tabs")).not_to_contain_text("Withdrawals")
+    await user.click("Settings", "Verify a withdrawal")
     await user.fill(name="www", address="192.0.2.3")
     await user.click("Start verification", "Waive")
     await user.fill(reason="Retired", reservation="/Service/default/web", uid="1234")
     await user.click("Create waiver")
     await user.sees("Ready:", "#withdrawals")
+    await user.click("Records")
+    await user.sees("Withdrawals", ".tabs")
     await user.click("Traffic")
     await user.sees("NOERROR")
 
@@ -225,3 +229,38 @@ async def test_markup_is_inert(user: User, cli: Cli) -> None:
     for text in ("Read-only", "Flux", "RecordSetConflict"):
         await user.sees(text, "#records")
     await user.audit("Fix:")
+
+
+async def test_separate_fields_and_selection(user: User) -> None:
+    page = user.page
+    await user.click("Add record")
+    await user.fill(name="mail", type="MX")
+    await page.get_by_label("Mail server").fill("mx1.example.net")
+    await user.click("Add another value")
+    await page.get_by_label("Priority").last.fill("20")
+    await page.get_by_label("Mail server").last.fill("mx2.example.net")
+    await user.audit("Priority")
+    await user.click("Preview", "Apply")
+    await user.resolves("mail", "10 mx1.example.net.", "20 mx2.example.net.", kind="MX")
+    await user.click("Edit mail MX", "Remove", "Preview", "Apply")
+    await user.resolves("mail", "10 mx1.example.net.", kind="MX")
+    for name in ("a", "b"):
+        await user.click("Add record")
+        await user.fill(name=name, type="CAA")
+        await page.get_by_label("Value", exact=True).fill("ca.test; a=b")
+        await user.click("Preview", "Apply")
+        await user.resolves(name, '0 issue "ca.test; a=b"', kind="CAA")
+
+    await page.get_by_label("Select all 3 record sets").check()
+    await user.audit("3 selected")
+    await page.get_by_label("Select a CAA").uncheck()
+    await user.fill(ttl="1h")
+    await user.click("Set TTL")
+    await user.sees("2 record sets will change")
+    await user.click("Apply")
+    await user.fill(type="CAA")
+    await page.get_by_label("Select all 2 matching record sets").check()
+    await user.click("Delete selected", "Delete")
+    await user.resolves("a", kind="CAA")
+    await user.resolves("b", kind="CAA")
+    await user.sees("3600", "tr:has-text('mx1')")

@@ -105,8 +105,8 @@ def test_settings_undelete_move_and_restore() -> None:
             steps.back_up,
             lambda: steps.change_settings(second_server=True, negative_ttl=30, notify=False),
             steps.delete_and_undelete,
-            steps.toggle_deletion_protection,
             steps.move_and_return,
+            steps.toggle_deletion_protection,
             lambda: steps.delete_object(pick=0),
             lambda: steps.restore_in_place(one_zone=True),
         ):

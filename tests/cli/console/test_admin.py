@@ -1,0 +1,147 @@
+"""The console's administration pages, confirmed with DNS queries."""
+
+from __future__ import annotations
+
+import asyncio
+import html
+import io
+import re
+import zipfile
+from typing import Any
+from unittest.mock import AsyncMock
+
+import dns.query
+import dns.tsig
+import dns.update
+import pytest
+
+from cli.console.cluster import find_problems
+from cli.record.changes import Change
+from cli.record.retention import find_retention_warnings
+from cli.record.store import Record
+from cli.record.values import InputError
+from cli.zone.setting import edit_spec, settings_of
+from tests.cli.command import TIMEOUT_S, Cli
+from tests.cli.conftest import Up
+from tests.cli.console.test_server import Session, form_value, sign_in
+from tests.cli.manifest import record_set, to_yaml, zone, zone_class
+from tests.cli.test_record import resolve
+from tools.polling import poll_until
+from zonemodel.name import Fqdn
+
+
+async def confirm(session: Session, path: str, form: dict[str, str]) -> str:
+    """Preview a change, apply it, and return the next page."""
+    plan = (await session.send(path, form))[1]
+    return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]
+
+
+async def until(condition: Any, what: str) -> None:
+    await asyncio.to_thread(poll_until, condition, what)
+
+
+async def test_settings_change_only_the_edited_fields(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+    path, other = f"/zones/{cli.namespace}/zone/settings", f"other-{served_zone}"
+    await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(zone(other, "other")))
+    await asyncio.to_thread(cli.ok, "wait", "zone/other")
+    async with sign_in(url) as session:
+        page = (await session.send(path))[1]
+        assert f"also applies to {other}" in page
+        was = {name: html.unescape(text) for name, text in re.findall('name="was-([^"]+)" value="([^"]*)"', page)}
+        form = was | {f"was-{name}": text for name, text in was.items()}
+        assert "unchanged" in (await session.send(path, form))[1]
+        status, page = await session.send(path, form | {"notify": "nowhere"})
+        assert status == 422
+        assert re.search('id="notify-hint" class="error">Notify: .*nowhere', page)
+
+        form["name-server"] += "\r\nns2.example.net"
+        plan = (await session.send(path, form))[1]
+        assert f"This also changes {other}" in plan
+        await asyncio.to_thread(cli.ok, "zone", "set", "zone", "other", "--ns-ttl=60", "--yes")
+        assert (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[0] == 409
+        assert "Saved the settings" in await confirm(session, path, form)
+        await until(lambda: resolve(up, served_zone, "NS") == ["60 ns1.example.net.", "60 ns2.example.net."], "NS")
+
+
+async def test_sign_export_and_update_keys(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+    offline, path = zone_class(), f"/zones/{cli.namespace}/zone"
+    offline["spec"]["parameters"]["resolvers"] = [f"{up.dns[0]}:{up.dns[1]}"]
+    await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(offline))
+    async with sign_in(url) as session:
+        assert "has no keys" in (await session.send(f"{path}/dnssec", {"export": ""}))[1]
+        await confirm(session, f"{path}/dnssec", {"dnssec": "on"})
+        await until(lambda: "KSK" in cli.run("dnssec", "status", "zone").stdout, "keys")
+        await until(lambda: resolve(up, served_zone, "DNSKEY"), "the signed zone")
+        assert "Private-key-format" not in (await session.send(f"{path}/dnssec?export="))[1]
+        async with session.http.post(
+            f"{session.root}{path}/dnssec", data={"csrf": session.csrf, "export": ""}
+        ) as reply:
+            names = zipfile.ZipFile(io.BytesIO(await reply.read())).namelist()
+        assert sum(each.endswith(".private") for each in names) == 2
+
+        form = {"name": "router", "client": "nsupdate", "names": "home, *.lan"}
+        (secret,) = re.findall(r"[\w+/]{43}=", (await session.send(f"{path}/keys", form))[1])
+        assert "choose another name" in (await session.send(f"{path}/keys", form))[1]
+        assert secret not in (await session.send(f"{path}/keys"))[1]
+        await asyncio.to_thread(cli.ok, "wait", "updatekey/router", "--for=condition=Accepted")
+        update = dns.update.UpdateMessage(served_zone, keyring=dns.tsig.Key(f"router.{cli.namespace}", secret))
+        update.add("home", 60, "A", "192.0.2.8")
+        await asyncio.to_thread(dns.query.tcp, update, up.dns[0], TIMEOUT_S, up.dns[1])
+        assert resolve(up, f"home.{served_zone}", "A") == ["60 192.0.2.8"]
+        assert "Revoke the key router?" in (await session.send(f"{path}/keys?revoke={cli.namespace}/router"))[1]
+        assert "router<" not in (await session.send(f"{path}/keys", {"revoke": f"{cli.namespace}/router"}))[1]
+        assert "192.0.2.8" in (await session.send(f"{path}/history"))[1]
+        assert "192.0.2.8" not in (await session.send(f"{path}/history?manual=1"))[1]
+
+
+async def test_undelete_and_delete(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+    path, name = f"/zones/{cli.namespace}/zone", f"www.{served_zone}"
+    await asyncio.to_thread(cli.ok, "record", "add", name, "A", "192.0.2.1")
+    await asyncio.to_thread(cli.ok, "delete", "zone/zone", "--no-wait")
+    async with sign_in(url) as session:
+        assert "Undelete zone" in (await session.send(f"{path}/undelete"))[1]
+        page = (await session.send(f"{path}/undelete", {}))[1]
+        assert "Restored the zone" in page
+        assert "Undelete zone" not in page
+        assert resolve(up, name, "A") == ["300 192.0.2.1"]
+
+        token = form_value((await session.send(f"{path}/delete"))[1], "confirm")
+        assert "Delete zone" in (await session.send(f"{path}/delete?confirm={token}"))[1]
+        await asyncio.to_thread(cli.ok, "record", "add", name, "TXT", "not reviewed")
+        while "not reviewed" not in (await session.send(path))[1]:
+            pass  # The console's cache follows a watch.
+        assert (await session.send(f"{path}/delete", {"confirm": token}))[0] == 409
+        assert "Deleted zone" in await confirm(session, f"{path}/delete", {})
+        await until(lambda: not resolve(up, served_zone, "SOA"), "the zone to disappear")
+
+
+async def test_reverse_zones_are_offered(url: str, up: Up, namespace: str) -> None:
+    form = {"zone": "10.79.0.0/23", "namespace": namespace}
+    async with sign_in(url) as session:
+        assert "needs 2 reverse zones" in (await session.send("/zones/new", form))[1]
+        assert "Created 2 reverse zones" in (await session.send("/zones/new", form | {"all": form["zone"]}))[1]
+        await until(lambda: resolve(up, "1.79.10.in-addr.arpa", "SOA"), "the second zone")
+
+
+def test_clock_jump_is_a_problem() -> None:
+    conditions = [{"type": each, "status": "True"} for each in ("Accepted", "Programmed")]
+    status = {"conditions": conditions, "provider": {"data": {"dnssec": {"clockWarning": "It went back."}}}}
+    assert [each.message for each in find_problems(zone("z.test") | {"status": status}, [])] == ["It went back."]
+
+
+async def test_deletion_policies_belong_to_cloud_zones() -> None:
+    hosted, cloud = zone("z.test", namespace="n"), zone("z.test", namespace="n")
+    cloud["spec"]["provider"] = {"name": "route53.dns.appthrust.io", "version": "v1alpha1"}
+    assert "record-deletion-policy" in settings_of(cloud).keys() - settings_of(hosted).keys()
+    assert "name-server" in settings_of(hosted).keys() - settings_of(cloud).keys()
+    spec = edit_spec(zone_class()["spec"], {"record-deletion-policy": ["retain"]})
+    with pytest.raises(InputError, match="retain the zone too"):
+        edit_spec(spec, {"zone-deletion-policy": ["Delete"]})
+
+    client, record = AsyncMock(), Record(record_set("www"), Fqdn("z.test"))
+    metadata = {"namespace": "n", "name": "class", "uid": "1", "resourceVersion": "1"}
+    client.get.return_value = zone_class() | {"spec": spec, "metadata": metadata}
+    assert await find_retention_warnings(client, cloud, [Change(record, None)])
+    assert not await find_retention_warnings(client, cloud, [Change(record, None), Change(None, record)])
+    client.get.return_value = zone_class() | {"metadata": metadata}
+    assert not await find_retention_warnings(client, cloud, [Change(record, None)])
