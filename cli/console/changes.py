@@ -30,6 +30,7 @@ from cli.record.changes import (
 )
 from cli.record.glue import read_glue
 from cli.record.retention import find_retention_warnings
+from cli.record.reverse import reverse_zones
 from cli.record.store import Record, record_namespace, relative_name
 from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
 from cli.withdrawal import create_waiver, parse_reservation
