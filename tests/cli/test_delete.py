@@ -115,6 +115,6 @@ def test_manifests_of_a_renamed_zone_are_deleted_together(cli: Cli, served_zone:
     cli.ok("apply", "-f", "-", stdin=old)
     cli.ok("wait", "recordset/www")
     cli.ok("apply", "-f", "-", stdin=to_yaml(zone(served_zone, "renamed"), copy))
-    cli.ok("wait", "zone/renamed", "--for=condition=Accepted=False")
+    cli.ok("wait", "zone/renamed", "--for=condition=Programmed=False")
     cli.ok("delete", "-f", "-", "--timeout=60s", stdin=old)
     cli.ok("wait", "recordset/copy")

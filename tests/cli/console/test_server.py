@@ -126,7 +126,7 @@ async def test_namespace_permissions_apply(
             form = {"name": "www", "values": "192.0.2.7"}
             form["confirm"] = form_value((await session.send(f"{zone}/record", form))[1], "confirm")
             methods.remove("POST")
-            assert "denied by RBAC" in (await session.send(f"{zone}/record", form))[1]
+            assert "Denied by RBAC" in (await session.send(f"{zone}/record", form))[1]
             methods.add("POST")
             assert "Saved www" in (await session.send(f"{zone}/record", form))[1]
             assert "192.0.2.7" in (await session.send(f"{zone}/export"))[1]
