@@ -18,6 +18,9 @@ providers:
   hosted:
     # Serve zones from the built-in name servers. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false
+    # Secrets with the TSIG keys of secondary zones that the manager may read, by namespace. "*" allows all Secrets.
+    # Example: {team-a: [example.com-tsig]}
+    tsigSecrets: {}
     dnssec:
       # Let the manager store DNSSEC keys. A ZoneClass can then enable signing.
       enabled: false

@@ -63,6 +63,8 @@ class NameServer:
             config.zone_files, config.zone_dirs, self.catalog, self.transfers.secondary_apexes
         )
         self._watcher = self._make_watcher()
+        if self._watcher is not None:
+            self.transfers.delegate.relay_notify = self._watcher.relay_notify
         self._watch_task: asyncio.Task[None] | None = None
 
     @property

@@ -7,10 +7,11 @@ sets.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
+import dns.rdatatype
 from pydantic import Field, WithJsonSchema, WrapValidator
 
 from zonemodel.model import Model
@@ -159,20 +160,32 @@ class Variant(Model):
     ] = None
 
 
+def wire_type(code: int) -> RecordType:
+    """Return the type of a record set in `wire` form. Unlike a RecordSet, a transferred zone can have any type."""
+    name = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(code))
+    return SIGNER_TYPES.get(name) or RecordType.from_code(code) or RecordType.unlisted(f"TYPE{code}")
+
+
+def _parse_type(value: object, parse: Callable[[object], RecordType]) -> RecordType:
+    if re.fullmatch("TYPE[0-9]{1,5}", str(value)) and (found := wire_type(int(str(value)[4:]))) == value:
+        return found
+    return SIGNER_TYPES.get(str(value)) or parse(value)
+
+
 class HostedRecordSet(RecordBodies):
     """A record set in a hosted zone."""
 
     name: Annotated[str, Field(description="Name relative to the zone, such as www, *.apps, or @ for the apex.")]
     type: Annotated[
         RecordType,
-        WrapValidator(lambda value, parse: SIGNER_TYPES.get(str(value)) or parse(value)),
+        WrapValidator(_parse_type),
         WithJsonSchema({"type": "string", "maxLength": 16, "pattern": "^[A-Z][A-Z0-9]*$"}),
         Field(description="Record type."),
     ]
     ttl: Annotated[int, Field(ge=0, le=MAX_TTL_S, description="TTL in seconds.")]
     wire: Annotated[
         tuple[str, ...] | None,
-        Field(description="Generated DNSSEC records as base64 RDATA, instead of a body."),
+        Field(description="Generated DNSSEC records, or transferred records, as base64 RDATA instead of a body."),
         ATOMIC_LIST,
     ] = None
     variants: Annotated[
@@ -211,6 +224,17 @@ class Page(Model):
     record_sets: RecordSets = ()
 
 
+class SecondaryState(Model):
+    """What name servers need to know about a snapshot that was transferred from a primary."""
+
+    primaries: Annotated[
+        tuple[str, ...], Field(description="IP addresses whose NOTIFY messages are accepted."), ATOMIC_LIST
+    ] = ()
+    expired: Annotated[
+        bool, Field(description="Whether the copy has expired. Queries are then answered with SERVFAIL.")
+    ] = False
+
+
 class HostedZoneSpec(Model):
     """The content of a zone, or one page of a large zone. A page sets only the `page` field."""
 
@@ -241,6 +265,10 @@ class HostedZoneSpec(Model):
         Field(description="Name servers of the zone, served as its apex NS set.", json_schema_extra=_list_map("name")),
     ] = ()
     transfer: Annotated[Transfer | None, Field(description="Zone transfer permissions and notifications.")] = None
+    secondary: Annotated[
+        SecondaryState | None,
+        Field(description="Set for a secondary zone, whose serial is the primary's. It is not part of the digest."),
+    ] = None
     digest: Annotated[
         Digest | None, Field(description="Digest of the zone's content and settings, excluding the serial.")
     ] = None
@@ -275,6 +303,10 @@ class ServerStatus(Model):
     digest: Annotated[str, Field(description="Digest of the snapshot being served, or empty if there is none.")]
     state: Annotated[ServerState, Field(description="Serving, or Rejected when the newest snapshot could not be used.")]
     message: Annotated[str, Field(max_length=2048, description="Why a snapshot was rejected; empty otherwise.")] = ""
+    notifications: Annotated[
+        int | None,
+        Field(ge=0, description="Increases when a primary sends a NOTIFY, which makes the manager refresh the zone."),
+    ] = None
     last_transition_time: Annotated[
         str,
         Field(

@@ -8,9 +8,13 @@ than normalizing them.
 from __future__ import annotations
 
 import re
+import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final, NewType
+
+import dns.exception
+import dns.name
 
 OwnerName = NewType("OwnerName", str)
 Fqdn = NewType("Fqdn", str)
@@ -59,6 +63,8 @@ def to_wire(fqdn: str) -> WireName:
 
     Raises ValueError for an empty label or an oversized label or name (RFC 1035 section 2.3.4).
     """
+    if "\\" in fqdn:
+        return _escaped_to_wire(fqdn)
     text = fqdn[:-1] if fqdn.endswith(".") else fqdn
     wire = bytearray()
     for label in text.split(".") if text else ():
@@ -73,6 +79,14 @@ def to_wire(fqdn: str) -> WireName:
     if len(wire) > MAX_NAME_OCTETS:
         raise ValueError(f"{fqdn!r} is {len(wire)} octets in wire format; the maximum is {MAX_NAME_OCTETS}")
     return WireName(bytes(wire))
+
+
+def _escaped_to_wire(fqdn: str) -> WireName:
+    """Encode a name with escapes (RFC 1035 section 5.1). A transferred zone can have any octet in a label."""
+    try:
+        return WireName(dns.name.from_text(fqdn.encode("ascii")).to_wire() or b"")
+    except (dns.exception.DNSException, struct.error) as error:
+        raise ValueError(f"{fqdn!r} is not a valid name: {error}") from error
 
 
 def wire_labels(wire: WireName) -> list[bytes]:

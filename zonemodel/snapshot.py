@@ -19,6 +19,7 @@ from zonemodel.rrset import RRset, RRsetVariant
 MAX_INLINE_BYTES: Final = 16 * 1024
 PAGE_TARGET_BYTES: Final = 8 * 1024
 _PAGE_REF_BYTES: Final = 128
+_MIN_RDATA_OCTETS: Final = {each.code: 5 for each in SIGNER_TYPES.values()} | {rdtype.RRSIG: 20, rdtype.NSEC: 1}
 
 
 class SnapshotError(ValueError):
@@ -153,7 +154,7 @@ def rrsets(snapshot: Snapshot) -> Iterator[RRset]:
 def to_rrset(record_set: HostedRecordSet, domain: Fqdn) -> RRset:
     """Convert a record set to wire format. Raises ValueError if its body is invalid or does not match its type."""
     owner = to_wire(owner_fqdn(OwnerName(record_set.name), domain))
-    if record_set.wire and record_set.type in SIGNER_TYPES and not present_body_fields(record_set):
+    if record_set.wire and not present_body_fields(record_set):
         return RRset(owner, record_set.type.code, record_set.ttl, decode_wire(record_set.type.code, record_set.wire))
     field = body_field(record_set.type, record_set)
     if (present := present_body_fields(record_set)) not in ((field,), (field, "spelling")):
@@ -181,9 +182,9 @@ def encode_values(record_type: RecordType, values: Iterable[str]) -> tuple[bytes
 
 
 def decode_wire(code: int, texts: Iterable[str]) -> tuple[bytes, ...]:
-    """Decode generated DNSSEC records. Raises ValueError if one is not base64 or lacks its fixed fields."""
+    """Decode `wire` records. Raises ValueError if one is not base64, or is a DNSSEC record without its fixed fields."""
     rdatas = tuple(sorted({b64decode(text, validate=True) for text in texts}))
-    if any(len(rdata) < (20 if code == rdtype.RRSIG else 5) for rdata in rdatas):
+    if any(len(rdata) < _MIN_RDATA_OCTETS.get(code, 0) for rdata in rdatas):
         raise ValueError(f"a record of type {code} is truncated")
     return rdatas
 

@@ -227,6 +227,9 @@ class ZoneUnitContract(Model):
             "true, a ZoneUnit keeps the records that the next Zone also declares until the ZoneUnit is deleted."
         ),
     ] = None
+    zone_transfers: Annotated[
+        bool | None, Field(description="Whether a Zone can set spec.secondary or spec.catalog.")
+    ] = None
     disable_validations: Annotated[
         tuple[ValidationToggle, ...],
         Field(description="Core validations that the provider disables.", json_schema_extra=ATOMIC),

@@ -88,6 +88,35 @@ class Eviction(Model):
         return self.name in (None, name, *hostnames_of(name, record_type))
 
 
+class TsigSecretRef(Model):
+    """A reference to a Secret with the entries name, algorithm (such as hmac-sha256) and secret (base64 text)."""
+
+    name: Annotated[str, Field(description="Name of the Secret, in the Zone's namespace.")]
+    revision: Annotated[
+        str | None,
+        Field(description="Any text. The Secret is read for each refresh, and changing this starts one at once."),
+    ] = None
+
+
+class Secondary(Model):
+    """The source of a secondary zone."""
+
+    primaries: Annotated[
+        tuple[str, ...],
+        Field(
+            description="IP addresses, with an optional port, that are tried in order. The ZoneClass must allow them.",
+            json_schema_extra=ATOMIC,
+        ),
+    ]
+    tsig_secret_ref: Annotated[
+        TsigSecretRef | None, Field(description="TSIG key that signs the requests to the primaries (RFC 8945).")
+    ] = None
+    force_conversion: Annotated[
+        bool | None,
+        Field(description="Stop transferring and publish the RecordSets, even if that drops transferred records."),
+    ] = None
+
+
 class ZoneSpec(Model):
     """The desired state of a Zone."""
 
@@ -124,6 +153,37 @@ class ZoneSpec(Model):
         ZoneSources | None,
         Field(description="Services, Ingresses and routes whose hostnames the zone publishes."),
     ] = None
+    secondary: Annotated[
+        Secondary | None,
+        Field(
+            description="Serves a copy of the zone from another name server instead of RecordSets. It cannot be added "
+            "later. Removing it converts the zone, as soon as every transferred record set has a RecordSet."
+        ),
+    ] = None
+    catalog: Annotated[
+        bool | None,
+        Field(
+            description="Makes this a catalog zone (RFC 9432), which lists the other zones of its ZoneClass instead of "
+            "RecordSets. It must be in the namespace of the ZoneClass. Immutable."
+        ),
+    ] = None
+
+    @property
+    def read_only_reason(self) -> str | None:
+        """Why the zone does not publish RecordSets, or None if it does."""
+        return describe_read_only(self.domain_name, self.secondary, is_catalog=bool(self.catalog))
+
+
+def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: bool) -> str | None:
+    """Explain why a zone does not publish RecordSets and what to do instead, or return None if it does."""
+    if is_catalog:
+        return f"{domain} is a catalog zone, whose records are generated from the zones of its ZoneClass"
+    if secondary is None or secondary.force_conversion:
+        return None
+    return (
+        f"{domain} is a secondary zone; change its records on the primary {', '.join(secondary.primaries)}, "
+        f"or run `dns-api zone convert {domain}`"
+    )
 
 
 class ZoneStatus(Model):

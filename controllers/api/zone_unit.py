@@ -17,6 +17,7 @@ from pydantic import Field
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
+from controllers.api.zone import Secondary
 from kube.objects import ObjectKey
 from zonemodel.model import INTERNED, Model
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
@@ -57,6 +58,8 @@ class UnitZone(Model):
             "to this zone. Set until the move is complete."
         ),
     ] = None
+    secondary: Annotated[Secondary | None, Field(description="Source of a secondary zone.")] = None
+    catalog: Annotated[bool | None, Field(description="Whether this is the catalog zone of its ZoneClass.")] = None
 
 
 class UnitRecordSet(RecordBodies):

@@ -364,7 +364,11 @@ NotifyHandler = Callable[[WireName, str, WireName | None], Rcode]
 
 
 class TransferDelegate:
-    """The `QueryDelegate` that verifies TSIG, dispatches the request and signs the response."""
+    """The `QueryDelegate` that verifies TSIG, dispatches the request and signs the response.
+
+    Attributes:
+        relay_notify: Takes the apex and sender of a NOTIFY, and returns whether a hosted secondary zone accepts it.
+    """
 
     def __init__(
         self,
@@ -377,6 +381,7 @@ class TransferDelegate:
         self._keys = keys
         self._outgoing = outgoing
         self._on_notify = on_notify
+        self.relay_notify: Callable[[WireName, str], bool] = lambda _apex, _client: False
         self._answer_unsigned = answer_unsigned
         self._payload_bytes = payload_bytes
 
@@ -390,6 +395,10 @@ class TransferDelegate:
         received = SignedPacket(query.packet, question.end, query.tsig_offset, self._build_opt(query))
         signed = verify_request(received, self._keys.keyring, time.time())
         if isinstance(signed, bytes):
+            # Only the manager has the key of a hosted secondary zone. An unsigned NOTIFY from a primary's address is
+            # accepted, so one that cannot be verified is no less trustworthy. The error reply is still due.
+            if opcode(query.packet) == NOTIFY:
+                self.relay_notify(question.name, query.client)
             return signed
         reply = self._answer(query, question, signed.unsigned, signed)
         if isinstance(reply, Declined):
@@ -419,7 +428,10 @@ class TransferDelegate:
         """Answer a NOTIFY. Only QTYPE SOA is supported (RFC 1996 section 3)."""
         if question.qtype != rdtype.SOA:
             return build_error_reply(packet, question.end, self._build_opt(query), Rcode.NOTIMP)
-        rcode = self._on_notify(question.name, query.client, None if signed is None else signed.key.name)
+        if self.relay_notify(question.name, query.client):
+            rcode = Rcode.NOERROR
+        else:
+            rcode = self._on_notify(question.name, query.client, None if signed is None else signed.key.name)
         if rcode:
             return build_error_reply(packet, question.end, self._build_opt(query), rcode)
         reply = build_empty_reply(packet, question.end, self._build_opt(query), Rcode.NOERROR)

@@ -108,6 +108,8 @@ class ZoneView:
             or not (self._owns_zone or context.has_grant(zone, self._labels))
         ):
             raise RejectedError(f"Zone {scope.zone} is missing, is not accepted or has no grant for this namespace.")
+        if reason := zone.spec.read_only_reason:
+            raise RejectedError(f"Dynamic updates are refused, because {reason}.")
         self.zone = zone
         self.is_hosted = zone.spec.provider.name == HOSTED_ZONES.group
         self._header = HostedZoneSpec()

@@ -80,6 +80,24 @@ def _check_grant(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     return evaluate_zone_grant(zone, _class_of(inputs), inputs.labels_of(zone.meta.namespace))
 
 
+def _check_zone_transfers(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    """Reject a secondary or catalog zone that its provider would publish as an ordinary zone."""
+    served, _ = contracts_of(inputs)
+    is_ordinary = zone.spec.secondary is None and not zone.spec.catalog
+    if is_ordinary or served.version.zone_unit.zone_transfers:
+        return ACCEPTED
+    return condition_false(Reason.INVALID_PROVIDER, f"{served.label} supports neither spec.secondary nor spec.catalog.")
+
+
+def _check_catalog_namespace(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    """A catalog discloses the zones of every tenant of the ZoneClass, so only the owner of the class may have one."""
+    zone_class = _class_of(inputs)
+    if zone.spec.catalog and zone.meta.namespace != zone_class.meta.namespace:
+        message = f"A catalog zone must be in the namespace of its ZoneClass {zone_class.key}."
+        return condition_false(Reason.NOT_ALLOWED_BY_ZONE_CLASS, message)
+    return ACCEPTED
+
+
 def _check_identity_ref(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Check `identityRef` again, because the Provider may have changed since the ZoneClass was admitted."""
     zone_class, (served, _) = _class_of(inputs), contracts_of(inputs)
@@ -210,6 +228,8 @@ RULES: Final[tuple[Rule, ...]] = (
     _check_class_exists,
     _check_provider_matches,
     _check_grant,
+    _check_zone_transfers,
+    _check_catalog_namespace,
     _check_identity_ref,
     _check_class_accepted,
     check_zone_unit_binding,

@@ -36,6 +36,7 @@ from controllers.core.providercontract.field import (
     validate_reference,
 )
 from controllers.core.webhook.zone_sources import validate_sources
+from controllers.core.webhook.secondary import validate_zone_kind
 from zonemodel.field import (
     Field,
     FieldError,
@@ -414,7 +415,7 @@ def _is_namespace_name(field: Field) -> bool:
     return field.text is not None and "." not in field.text and not list(require_object_name(field))
 
 
-ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider")
+ZONE_IMMUTABLE_FIELDS: Final = ("domainName", "zoneClassRef", "provider", "catalog")
 
 
 def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -> list[FieldError]:
@@ -434,6 +435,7 @@ def validate_zone(new: Manifest, old: Manifest | None, resolution: Resolution) -
     errors += validate_grants(spec.child("allowedRecordSets"))
     errors += validate_sources(spec.child("sources"), require_selector)
     errors += _validate_evictions(spec.child("evictions"), Field("", new).at("metadata.namespace").text)
+    errors += validate_zone_kind(spec, None if old is None else Field("spec", old.get("spec")), contract)
     return errors or rules.failures
 
 

@@ -566,4 +566,6 @@ class _ZoneComposer:
             parent_refs=self.draft.inputs.authority.parent_refs or None,
             deletion_protection=self.draft.inputs.has_deletion_protection or None,
             moved_from=self.draft.inputs.authority.moved_from,
+            secondary=self.zone.spec.secondary,
+            catalog=self.zone.spec.catalog or None,
         )

@@ -39,6 +39,7 @@ from controllers.api.routing import WeightedRouting
 from controllers.providers.hosted.config import BINDING, PROVIDER_NAME, PROVIDER_VERSION
 from controllers.providers.hosted.dnssec.status import DnssecStatus
 from controllers.providers.hosted.parameters import Parameters
+from controllers.providers.hosted.secondary.status import SecondaryStatus
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.withdrawal import Evidence
@@ -93,6 +94,9 @@ class HostedZoneProviderData(Model):
         str | None, Field(description="Group of name servers that serves the zone. Absent for the default group.")
     ] = None
     dnssec: Annotated[DnssecStatus | None, Field(description="Signing state. Absent if the zone is unsigned.")] = None
+    secondary: Annotated[
+        SecondaryStatus | None, Field(description="Transfer state. Absent unless this is a secondary zone.")
+    ] = None
 
 
 class AliasTarget(Payload):
@@ -161,7 +165,7 @@ def provider_manifest() -> dict[str, Any]:
             ),
             WeightedRouting,
         ),
-        zone_unit=ZoneUnitContract(atomic_replacement=True, zone_replacement=True),
+        zone_unit=ZoneUnitContract(atomic_replacement=True, zone_replacement=True, zone_transfers=True),
         record_withdrawal=RecordWithdrawalContract(
             schemas=RecordWithdrawalSchemas(status_provider_data=payload_schema(Evidence, "Evidence of a withdrawal."))
         ),

@@ -6,7 +6,7 @@ The schema patterns catch most errors at admission. They must accept everything 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Container, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Annotated, Any, Final, Literal
@@ -34,6 +34,7 @@ DOMAIN_PATTERN: Final = rf"^{_LABEL}([.]{_LABEL})*$"
 MAILBOX_PATTERN: Final = rf"^{NAME_PATTERN}$"
 ADDRESS_PATTERN: Final = rf"^{_ADDRESS}$"
 ALLOW_PATTERN: Final = rf"^({_ADDRESS}(/[0-9.]{{1,15}})?|key:[a-z0-9_./-]+)$"
+NETWORK_PATTERN: Final = rf"^{_ADDRESS}(/[0-9.]{{1,15}})?$"
 NOTIFY_PATTERN: Final = rf"^({_ADDRESS}|[0-9.]+{_PORT}|\[[0-9A-Fa-f:.]+\]{_PORT})$"
 
 
@@ -193,6 +194,14 @@ class Parameters(Payload):
         TransferParameter,
         Field(description="Zone transfer access control and NOTIFY targets. Transfers are denied by default."),
     ] = TransferParameter()
+    allowed_primaries: Annotated[
+        tuple[str, ...],
+        Field(
+            max_length=256,
+            description="Addresses or prefixes from which secondary zones may be transferred. By default, there are none.",
+            json_schema_extra=_string_set_schema(NETWORK_PATTERN, "An address, or a prefix without host bits."),
+        ),
+    ] = ()
     resolvers: Annotated[
         tuple[str, ...],
         Field(
@@ -275,6 +284,7 @@ PARAMETERS_PATH: Final = "spec.parameters"
 KEY_PREFIX: Final = "key:"
 ADDRESS_DESCRIPTION: Final = "an IPv4 or IPv6 address"
 ALLOW_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION}, a prefix such as 192.0.2.0/24 without host bits, or key:<name>"
+NETWORK_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION}, or a prefix such as 192.0.2.0/24 without host bits"
 NOTIFY_DESCRIPTION: Final = f"{ADDRESS_DESCRIPTION} with an optional port, such as 192.0.2.1:5300 or [2001:db8::1]:5300"
 
 _WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})\Z")
@@ -305,6 +315,9 @@ def _validate(parameters: Parameters) -> Iterator[FieldError]:
     if parameters.server_group is not None and (error := validate_server_group(parameters.server_group)):
         path = f"{PARAMETERS_PATH}.serverGroup"
         yield FieldError(path, describe_value(parameters.server_group), f"the name of a server group; it {error}")
+    yield from _validate_unique(
+        f"{PARAMETERS_PATH}.allowedPrimaries", parameters.allowed_primaries, NETWORK_DESCRIPTION, _parse_network
+    )
     yield from _validate_unique(
         f"{PARAMETERS_PATH}.dnssec.parentServers",
         parameters.dnssec.parent_servers,
@@ -378,6 +391,10 @@ def _parse_acl_entry(text: str) -> object:
         if error := validate_domain_name(name):
             raise ValueError(error)
         return text
+    return _parse_network(text)
+
+
+def _parse_network(text: str) -> object:
     _parse_address(text.partition("/")[0])
     return ip_network(text)
 
@@ -391,6 +408,14 @@ def parse_address_port(text: str) -> Address:
     if not 1 <= port <= 65535 or (match["v6"] is not None) != (address.version == 6):
         raise ValueError(text)
     return Address(str(address), port)
+
+
+def is_allowed_primary(host: str, allowed: Iterable[str]) -> bool:
+    """Return whether an IP address is in a valid `allowedPrimaries` list."""
+    address = ip_address(host)
+    if isinstance(address, IPv6Address):
+        address = address.ipv4_mapped or address  # Otherwise ::/0 would allow every IPv4 address.
+    return any(address in ip_network(each) for each in allowed)
 
 
 def _is_cascading_error(error: ErrorDetails) -> bool:

@@ -23,6 +23,7 @@ ZONE_INDEX: Final = "zoneunit/zone"
 """All ZoneUnit parts by the key of their Zone."""
 CLASS_INDEX: Final = "zoneunit/class"
 """Main ZoneUnits (part 0) by the key of their ZoneClass."""
+CATALOG_INDEX: Final = "provider/catalog"
 DOMAIN_INDEX: Final = "zoneunit/domain"
 """Main ZoneUnits (part 0) by domain name."""
 IDENTITY_INDEX: Final = "zoneclass/identity"
@@ -44,9 +45,15 @@ class SharedInformers:
         self.zone_units.add_index(
             CLASS_INDEX, lambda unit: (unit.spec.zone.zone_class_ref.key,) if unit.spec.part == 0 else ()
         )
+        self.zone_units.add_index(CATALOG_INDEX, _catalog_class)
         self.zone_units.add_index(
             DOMAIN_INDEX, lambda unit: (unit.spec.zone.domain_name,) if unit.spec.part == 0 else ()
         )
+
+
+def _catalog_class(unit: ZoneUnit) -> tuple[ObjectKey, ...]:
+    zone = unit.spec.zone
+    return (zone.zone_class_ref.key,) if zone.catalog and unit.spec.part == 0 else ()
 
 
 @dataclass(frozen=True, slots=True)

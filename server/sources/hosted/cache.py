@@ -78,6 +78,7 @@ class SnapshotCache:
             soa_signatures=header.soa_signatures,
             name_servers=header.name_servers,
             transfer=header.transfer,
+            secondary=header.secondary,
             digest=content.digest,
             pages=tuple(PageRef(name=digest, digest=digest) for digest in sorted(content.pages)),
         )
@@ -140,6 +141,7 @@ class SnapshotCache:
             spec.name_servers,
             spec.transfer or Transfer(),
             spec.soa_signatures,
+            spec.secondary,
         )
         pages = {ref.digest: self._read_page(ref.digest) for ref in spec.pages}
         if header.digest_with(pages) != spec.digest:

@@ -14,7 +14,7 @@ from server.protocol.presentation import format_name, format_type
 from server.zone.index import ZoneChanges
 from server.zone.weights import WeightedSet, Weights
 from zonemodel import rdtype
-from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, Transfer
+from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, SecondaryState, Transfer
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, WireName, to_wire
 from zonemodel.rrset import RRset, ZoneData
@@ -89,9 +89,12 @@ class SnapshotHeader:
     name_servers: tuple[NameServer, ...]
     transfer: Transfer
     soa_signatures: tuple[str, ...] | None = None
+    secondary: SecondaryState | None = None
 
     def with_soa_signatures(self, rrset: RRset) -> RRset:
         """Replace the SOA's signatures in the apex RRSIG set. Other RRsets are returned unchanged."""
+        if self.secondary is not None:  # The set has the primary's signatures of the SOA.
+            return rrset
         if rrset.rdtype != rdtype.RRSIG or rrset.owner != to_wire(self.domain):
             return rrset
         others = (rdata for rdata in rrset.rdatas if int.from_bytes(rdata[:2]) != rdtype.SOA)

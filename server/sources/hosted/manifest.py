@@ -115,6 +115,7 @@ def _decode_header(spec: HostedZoneSpec) -> SnapshotHeader:
         spec.name_servers,
         spec.transfer or Transfer(),
         spec.soa_signatures,
+        spec.secondary,
     )
 
 

@@ -39,6 +39,7 @@ class StatusReport:
     digest: str
     state: ServerState
     message: str = ""
+    notifications: int | None = None
 
 
 class StatusReporter:
@@ -116,6 +117,7 @@ class StatusReporter:
             digest=report.digest,
             state=report.state,
             message=report.message,
+            notifications=report.notifications,
             last_transition_time=format_time(self._now()),
         )
         return {
@@ -183,7 +185,9 @@ def _build_removal_patch(servers: Sequence[Mapping[str, Any]], indexes: Sequence
 
 
 def _to_report(entry: ServerStatus) -> StatusReport:
-    return StatusReport(entry.observed_generation, entry.serial, entry.digest, entry.state, entry.message)
+    return StatusReport(
+        entry.observed_generation, entry.serial, entry.digest, entry.state, entry.message, entry.notifications
+    )
 
 
 def _is_current(seen: str, written: str | None) -> bool:

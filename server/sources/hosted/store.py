@@ -85,7 +85,11 @@ class SnapshotStore:
             raise InvalidZoneError(str(error)) from error
         if self.other_source(domain) is not None:
             return  # A master file was added in the meantime.
-        self._catalog.replace(zone, content.header.transfer)
+        secondary = content.header.secondary
+        if secondary is not None and secondary.expired:
+            self._catalog.mark_unavailable(zone.index.origin)
+        else:
+            self._catalog.replace(zone, content.header.transfer)
         self.withheld.discard(domain)
         if self._domains.get(key, domain) != domain:
             self.remove(key)
@@ -117,7 +121,7 @@ class SnapshotStore:
 
     async def _build_zone(self, previous: ServedSnapshot | None, content: SnapshotContent) -> Zone:
         """Load a snapshot, reusing the previous version if possible. Raises ValueError if it is invalid."""
-        if previous is None or not same_synthesized_rrsets(previous.content.header, content.header):
+        if previous is None or not _can_update(previous.content.header, content.header):
             if sum(len(lines) for lines in content.pages.values()) <= _MAX_INLINE_LINES:
                 return self._load_full(content)
             return await asyncio.to_thread(self._load_full, content)
@@ -141,6 +145,12 @@ class SnapshotStore:
         zone.weights = read_weights(content)
         self._catalog.prepare(zone)
         return zone
+
+
+def _can_update(old: SnapshotHeader, new: SnapshotHeader) -> bool:
+    """Return whether the next version of a zone can be derived from the previous one."""
+    # Expiry discards the loaded zone, and conversion changes where the signatures of the SOA come from.
+    return old.secondary == new.secondary and same_synthesized_rrsets(old, new)
 
 
 def _apply_diff(zone: Zone, header: SnapshotHeader, diff: LineDiff) -> Zone:

@@ -31,6 +31,7 @@ from server.sources.hosted.manifest import (
     assemble,
     decode,
 )
+from server.sources.hosted.notify import NotifyRelay, is_from_primary
 from server.sources.hosted.status import StatusReport, StatusReporter
 from server.sources.hosted.store import SnapshotStore
 from server.transfer.record import is_newer
@@ -72,6 +73,7 @@ class HostedZoneWatcher:
         self._reporter = StatusReporter(client, name, self._get_manifest)
         self._informer.on_rollback = self._reporter.forget_writes
         self._queue = WorkerPool("snapshot", self._reconcile)
+        self._notifications = NotifyRelay(self._queue.add)
         self._cached_contact_s: float | None = None
         self._synced = asyncio.Event()
         self._has_cached_zones = False
@@ -146,8 +148,17 @@ class HostedZoneWatcher:
             for manifest in self._manifests_for_domain(domain):
                 self._queue.add(manifest.key)
 
+    def relay_notify(self, apex: WireName, client: str) -> bool:
+        """Pass a NOTIFY for a secondary zone on to the manager. Return whether it came from one of the primaries."""
+        served = self.store.at(Fqdn(format_name(apex).removesuffix(".")))
+        if served is None or not is_from_primary(served.content.header.secondary, client):
+            return False
+        self._notifications.record(served.key)
+        return True
+
     def close(self) -> None:
         """Release the cache directory. Call this after `run` has stopped."""
+        self._notifications.close()
         if self._cache is not None:
             self._cache.close()
 
@@ -229,7 +240,9 @@ class HostedZoneWatcher:
         if isinstance(result, SnapshotContent) and current is not None and current.content.header.domain == domain:
             old, new = current.content.header.serial, result.header.serial
             # Secondaries would ignore this snapshot. The manager reads our serial from the status and exceeds it.
-            if (new, result.digest) != (old, current.content.digest) and not is_newer(new, old):
+            is_changed = (new, result.digest) != (old, current.content.digest)
+            has_own_serial = result.header.secondary is None
+            if is_changed and has_own_serial and not is_newer(new, old):
                 return RejectedSnapshot(f"spec.serial must be greater than the served serial {old}, got {new}")
         return result
 
@@ -249,6 +262,7 @@ class HostedZoneWatcher:
             for successor in self._manifests_for_domain(served.content.header.domain):
                 self._withhold(successor)  # Has no effect if the switch succeeded.
         self._reporter.forget(key)
+        self._notifications.forget(key)
         if self._cache_writer is not None:
             self._cache_writer.delete(key)
 
@@ -260,6 +274,7 @@ class HostedZoneWatcher:
             served.content.digest if served else "",
             ServerState.REJECTED if rejection else ServerState.SERVING,
             rejection,
+            self._notifications.count(manifest.key),
         )
         if self._reporter.report(manifest.key, report) and rejection:
             log.warning("Rejected snapshot.", object=str(manifest.key), reason=rejection)

@@ -61,6 +61,10 @@ def find_managed_parent(
         name = domain.removesuffix(f".{unit.spec.zone.domain_name}")
         items = [item for part in units.by_index(ZONE_INDEX, unit.key) for item in _delegation_items(part)]
         names_between = ancestors(name)
+        if (
+            unit.spec.zone.secondary is not None
+        ):  # Its RecordSets are not published; the DS record is up to its primary.
+            continue
         if any(item.name in names_between for item in items):  # The real parent is a zone that we do not manage.
             continue
         by_type = {item.type: item for item in items if item.name == name}

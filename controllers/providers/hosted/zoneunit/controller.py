@@ -18,11 +18,14 @@ from controllers.probe.prober import Prober, ProbeScheduler
 from controllers.probe.round import Server
 from controllers.providers.hosted.alias.controller import AliasPolicy, AliasResolver
 from controllers.providers.hosted.alias.hosted_zones import LoadedZone
+from controllers.providers.hosted.catalog import Catalogs
 from controllers.providers.hosted.config import Intervals
 from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.dnssec.zone_keys import ZoneKeys
+from controllers.providers.hosted.secondary.zones import SecondaryZones
 from controllers.providers.hosted.served.monitor import ServedZoneMonitor, build_expectations
 from controllers.providers.hosted.servers import ServerSlice
+from controllers.providers.hosted.zoneunit.generated import Generation
 from controllers.providers.hosted.zoneunit.publisher import (
     EXPIRATION_ANNOTATION,
     PublishResult,
@@ -41,6 +44,7 @@ from controllers.providers.hosted.zoneunit.snapshot import (
 from controllers.providers.hosted.zoneunit.status import (
     RolloutStatus,
     build_item_results,
+    build_unpublished_results,
     build_zone_result,
     compute_rollout,
     warn_about_weights,
@@ -126,6 +130,9 @@ class ZoneUnitReconciler:
         self._health: dict[ObjectKey, ZoneHealth[DesiredRecordSet]] = {}
         self._withdrawals = WithdrawalObserver(scheduler)
         self.served = ServedZoneMonitor(NetworkDnsClient(), context.wall_clock, intervals.served_check_s)
+        self.refreshed: Channel[ObjectKey] = Channel()
+        self.secondaries = SecondaryZones(client, self.refreshed.publish, context.wall_clock)
+        self.catalogs = Catalogs(context.informers.zone_units, informers.hosted_zones)
 
     def forget_object(self, key: ObjectKey) -> None:
         """Drop the cached state of a deleted HostedZone."""
@@ -147,6 +154,7 @@ class ZoneUnitReconciler:
                 self._aliases.forget(key)
                 self._dnssec.forget(key)
                 self.served.forget(key)
+                self.secondaries.forget(key)
                 self._withdrawals.forget(view)
                 self._reporter.forget_zone(key)
                 return None
@@ -156,12 +164,62 @@ class ZoneUnitReconciler:
                 return await self._finalize(view)
         main = view.main
         assert main is not None, "an active ZoneUnit must have part 0"
+        if (generation := await self._generate(view, main, decision)) is not None:
+            return await self._sync_generated(view, main, decision, generation)
         try:
             return await self._sync(view, main, decision)
         except Exception:  # Signatures must be renewed whatever failed.
             # The error may persist. For example, etcd's size limit is reported as an internal server error.
             await self._renew_signatures(key)
             raise
+
+    async def _generate(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Generation | None:
+        """Return the content of a catalog or secondary zone, or None for a zone that publishes its RecordSets."""
+        if decision.action is PublishAction.CONFLICT:
+            self.secondaries.forget(view.key)
+            return None
+        if view.is_in_other_group:
+            return None  # `_sync` removes the snapshot first.
+        if main.spec.zone.catalog:
+            return self.catalogs.generate(main, decision.header)
+        return await self.secondaries.generate(view, main, decision)
+
+    async def _sync_generated(
+        self, view: HostedView, main: ZoneUnit, decision: PublishDecision, generation: Generation
+    ) -> Requeue:
+        state = self._caches.setdefault(view.key, ZoneCache())
+        publication = PublishResult(view.manifest, None)
+        if generation.zone is not None:
+            await send_patches(self._kube, self._reporter.add_finalizers(view.parts))
+            publication = await self._publisher.publish_generated(view, main, decision, state, generation.zone)
+        if publication.created:
+            self._emit_event(main, CREATED, f"Published the first snapshot of {main.spec.zone.domain_name}.")
+
+        history = state.history or SnapshotHistory()
+        rollout = compute_rollout(view.live, publication.manifest, history, decision.min_ready_servers)
+        report_after_s = self._reporter.wait_s(view.key)
+        if not report_after_s:
+            reported = replace(
+                decision,
+                header=published_header(publication.manifest),
+                programmed=decision.programmed or generation.problem,
+            )
+            zone = build_zone_result(view.key, publication, history, rollout, reported)
+            group = {SERVER_GROUP_FIELD: view.group} if view.group else {}
+            zone = replace(zone, data={**(zone.data or {}), **group, **generation.data})
+            items = state.items.get_items(view.parts)
+            results = build_unpublished_results(items, generation.refusal)
+            await send_patches(self._kube, self._reporter.report(view.key, view.parts, zone, items, results))
+
+        now, retention_s = self._context.now(), self._intervals.page_retention_s
+        page_due_s = await self._publisher.delete_unused_pages(
+            view, publication.manifest, state, rollout.served_revision, now, retention_s
+        )
+        await send_patches(self._kube, self._reporter.finalize_drained(view.parts))
+        history.compact(rollout.served_revision, view.pages)
+        retry_s = self._intervals.rejection_retry_s if publication.blocked_reason is not None else None
+        waits_s = (generation.wait_s, report_after_s, page_due_s, retry_s)
+        return self._reporter.requeue_after(view.key, self._intervals.resync_s, *waits_s)
 
     async def _renew_signatures(self, key: ObjectKey) -> float:
         """Keep the published records signed while nothing new can be published. Return the delay until the next check."""
@@ -304,6 +362,7 @@ class ZoneUnitReconciler:
 
         self._dnssec.forget(view.key)
         self.served.forget(view.key)
+        self.secondaries.forget(view.key)
         if await self._publisher.unpublish(view, state):
             first = view.parts[0]
             self._emit_event(first, DELETED, f"This Zone no longer publishes {first.spec.zone.domain_name}.")
@@ -364,6 +423,9 @@ def setup_zone_unit_controller(
     watches.watch(context.converted_classes, keys.zones_using_class, controller)
     watches.watch(context.health.changed, lambda zone: (zone,), controller)
     watches.watch(probed, lambda zone: (zone,), controller)
+    watches.watch(reconciler.refreshed, lambda zone: (zone,), controller)
+    watches.watch(context.informers.zone_units, reconciler.catalogs.for_zone_unit, controller)
+    watches.watch(informers.hosted_zones, reconciler.catalogs.for_hosted_zone, controller)
     watches.watch(reconciler.served.changed, lambda zone: (zone,), controller)
     watches.watch(dnssec.parents.checked, lambda zone: (zone,), controller)
     watches.watch(context.informers.zone_units, dnssec.parents.zones_for_parent, dnssec.parents.controller)
@@ -391,4 +453,5 @@ def setup_zone_unit_controller(
         aliases.controller,
         dnssec.parents.controller,
         reconciler.served.controller,
+        reconciler.secondaries.controller,
     )

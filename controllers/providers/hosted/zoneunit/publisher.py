@@ -28,6 +28,7 @@ from controllers.providers.hosted.zoneunit.content import (
     redirecting_keys,
     reject_dangling_replacements,
 )
+from controllers.providers.hosted.zoneunit.generated import GeneratedZone
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
 from controllers.providers.hosted.zoneunit.serial import SerialAllocator, supersedes
 from controllers.providers.hosted.zoneunit.snapshot import (
@@ -195,7 +196,8 @@ class _Commit:
     def changes_content(self) -> bool:
         if self.existing is None or self.existing.spec.serial is None:
             return True
-        return self.existing.spec.digest != self.layout.digest
+        is_conversion = self.existing.spec.secondary is not None
+        return is_conversion or self.existing.spec.digest != self.layout.digest
 
     @property
     def repairs_manifest(self) -> bool:
@@ -283,6 +285,48 @@ class SnapshotPublisher:
         state.layout = layout  # The next `build_layout` compares signed entries to find the pages that changed.
         signing.record_publication(history)
         return PublishResult(manifest, content, created=view.manifest is None)
+
+    async def publish_generated(
+        self, view: HostedView, main: ZoneUnit, decision: PublishDecision, state: ZoneCache, zone: GeneratedZone
+    ) -> PublishResult:
+        """Publish a catalog zone or the copy of a secondary zone. Raises KubeError for retryable failures."""
+        history = await self._sync_history(view, decision, state, (), Signing())
+        page_count = state.layout.page_count if state.layout is not None else _published_page_count(view)
+        layout = build_layout(view.key.name, zone.header, zone.entries, page_count, state.layout)
+        try:
+            if zone.secondary is None:
+                manifest = await self._commit(view, main, layout, history, Signing())
+            else:
+                manifest = await self._commit_copy(view, main, layout, history, zone)
+        except (RetryableError, Conflict, AlreadyExists):
+            raise
+        except KubeError as error:
+            return PublishResult(view.manifest, None, _publish_error_condition(error))
+        state.layout = layout
+        return PublishResult(manifest, None, created=view.manifest is None)
+
+    async def _commit_copy(
+        self, view: HostedView, main: ZoneUnit, layout: SnapshotLayout, history: SnapshotHistory, zone: GeneratedZone
+    ) -> ManifestObject:
+        """Like `_commit`, but with the primary's serial. The history gets no entries, because no RecordSet has any."""
+        assert zone.serial is not None, "a copy has a serial"
+        missing_pages = (page for page in layout.pages if not self._page_exists(view, page))
+        await run_concurrently(self._create_page(view, main, page) for page in missing_pages)
+
+        existing = view.manifest
+        if existing is not None:
+            published = existing.spec.digest, existing.spec.serial, existing.spec.secondary
+            needs_repair = main.meta.uid not in existing.meta.owner_uids or not _is_intact(existing, history)
+            if published == (layout.digest, zone.serial, zone.secondary) and not needs_repair:
+                history.record_manifest(existing.meta, zone.serial)
+                return existing
+
+        plan = ManifestPlan(layout, zone.serial, None, {}, (), view.group, zone.secondary)
+        manifest = await self._writer.publish(view.key, main, plan, existing)
+        self._mutations.record(view.key, manifest.meta.resource_version, manifest)
+        history.record_manifest(manifest.meta, zone.serial)
+        history.advance(layout.digest, zone.serial, {}, (page.name for page in layout.pages))
+        return manifest
 
     async def unpublish(self, view: HostedView, state: ZoneCache) -> int:
         """Delete the manifest, then the pages, and return the number of deletions requested."""

@@ -103,6 +103,8 @@ def supersedes(manifest: ManifestObject | None, replaced: ManifestObject) -> boo
     """Return whether name servers can switch from `replaced` to `manifest` without a decrease of the serial."""
     if manifest is None or manifest.spec.serial is None:
         return False
+    if manifest.spec.secondary is not None:  # Its primary chooses the serial.
+        return True
     return replaced.spec.serial is None or is_ahead(manifest.spec.serial, replaced.spec.serial)
 
 

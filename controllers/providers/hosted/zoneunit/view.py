@@ -149,7 +149,10 @@ class HostedInformers:
 
 
 def _manifest_domain(found: HostedObject) -> list[tuple[str, str | None]]:
-    return [(group_of_labels(found.meta.labels), found.spec.domain_name)] if isinstance(found, ManifestObject) else []
+    # Aliases cannot read the wire form of a secondary zone. They find its names through resolvers.
+    if not isinstance(found, ManifestObject) or found.spec.secondary is not None:
+        return []
+    return [(group_of_labels(found.meta.labels), found.spec.domain_name)]
 
 
 def hosted_zone_informer(client: Client) -> Informer[HostedObject]:
@@ -285,6 +288,7 @@ class PublishDecision:
     allow_internal_alias_targets: bool = False
     unknown_ttl_s: int = DEFAULT_UNKNOWN_TTL_S
     dnssec: DnssecPolicy | None = None
+    allowed_primaries: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -346,6 +350,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         allow_internal_alias_targets=parameters.allow_internal_alias_targets,
         unknown_ttl_s=parameters.unknown_ttl,
         dnssec=parameters.dnssec,
+        allowed_primaries=parameters.allowed_primaries,
     )
 
 

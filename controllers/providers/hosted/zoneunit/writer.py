@@ -25,6 +25,7 @@ from zonemodel.hosted_zone import (
     HostedZoneSpec,
     Page,
     PageRef,
+    SecondaryState,
     Source,
     group_labels,
 )
@@ -43,6 +44,7 @@ class ManifestPlan:
     annotations: Mapping[str, str]
     soa_signatures: Sequence[str]
     group: str = DEFAULT_SERVER_GROUP
+    secondary: SecondaryState | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,6 +202,8 @@ def _build_spec(owner: ZoneUnit, plan: ManifestPlan) -> dict[str, Any]:
     }
     if plan.soa_signatures:
         spec["soaSignatures"] = plan.soa_signatures
+    if plan.secondary is not None:
+        spec["secondary"] = plan.secondary.dump()
     if plan.serial_offset is not None:
         spec["serialOffset"] = plan.serial_offset
     if layout.page_count:

@@ -52,6 +52,8 @@ BROKEN = {"zone": {"validationRules": [{"rule": "self.spec.domainName"}]}}
             Reason.INVALID_ZONE_CLASS_REF,
             "spec.zoneClassRef.namespace",
         ),
+        ({"zone": zone(catalog=True)}, FALSE, Reason.INVALID_PROVIDER, "supports neither"),
+        ({"zone": zone(secondary={"primaries": ["::1"]})}, FALSE, Reason.INVALID_PROVIDER, "supports neither"),
         ({"provider": None}, FALSE, Reason.INVALID_PROVIDER, "which does not exist"),
         ({"provider": provider(name="v9")}, FALSE, Reason.INVALID_PROVIDER, "which does not exist"),
         ({"provider": provider(**BROKEN)}, FALSE, Reason.INVALID_PROVIDER, "does not compile"),
@@ -311,3 +313,19 @@ def test_deletion_that_makes_progress_is_not_reported_as_blocked() -> None:
     assert deletion_blocked_reason(inputs(zone=zone(deleting()))) == ""
     stored = units(compose(inputs()), metadata=deleting())
     assert deletion_blocked_reason(inputs(zone=zone(deleting(finalizers=["example.com/backup"])), units=stored)) == ""
+
+
+@pytest.mark.parametrize(
+    ("namespace", "catalog", "reason"),
+    [
+        ("team", True, Reason.ACCEPTED),
+        ("other", None, Reason.ACCEPTED),
+        ("other", True, Reason.NOT_ALLOWED_BY_ZONE_CLASS),
+    ],
+)
+def test_catalog_must_be_in_the_namespace_of_its_class(namespace: str, catalog: bool | None, reason: Reason) -> None:
+    shared = zone_class(allowedZones={"namespaces": {"from": "All"}})
+    shared = replace(shared, meta=replace(shared.meta, namespace=namespace))
+    claim = zone(catalog=catalog, zoneClassRef={"namespace": namespace, "name": "hosted"})
+    composed = compose(inputs(zone=claim, zone_class=shared, provider=provider(zoneUnit={"zoneTransfers": True})))
+    assert reported(composed)[1] == reason

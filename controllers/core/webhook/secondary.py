@@ -1,0 +1,57 @@
+"""Validation of the Zone fields that replace RecordSets as the source of a zone: `secondary` and `catalog`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from controllers.core.providercontract.contract import Contract
+from controllers.core.providercontract.field import require_object_name
+from controllers.probe.address import Address, parse_server
+from zonemodel.field import Field, FieldError, FieldErrorType, require_list, validate_unique
+
+MAX_PRIMARIES: Final = 8
+EXPECTED_PRIMARY: Final = "an IP address with an optional port, such as 192.0.2.1, 192.0.2.1:5300 or [2001:db8::1]:5300"
+
+
+def validate_zone_kind(spec: Field, old_spec: Field | None, contract: Contract | None) -> Iterator[FieldError]:
+    """Yield the errors in `spec.secondary` and `spec.catalog`. `old_spec` is None on a create."""
+    secondary, catalog = spec.child("secondary"), spec.child("catalog")
+    if contract is not None and not contract.version.zone_unit.zone_transfers:
+        for field in (secondary, catalog):
+            if field.value:
+                yield field.error(f"no value, because {contract.label} does not support it", FieldErrorType.FORBIDDEN)
+    if not secondary.present:
+        return
+    if catalog.value:
+        yield catalog.error("no value in a secondary zone", FieldErrorType.FORBIDDEN)
+    if old_spec is not None:
+        yield from _forbid_return_to_secondary(secondary, old_spec.child("secondary"))
+    yield from _validate_primaries(secondary.child("primaries"))
+    if secondary.child("tsigSecretRef").present:
+        yield from require_object_name(secondary.at("tsigSecretRef.name"))
+
+
+def _forbid_return_to_secondary(secondary: Field, old: Field) -> Iterator[FieldError]:
+    """A transfer would replace all published records, and neither the change guard nor deletion protection sees it."""
+    was_primary = not old.present or old.child("forceConversion").value
+    if was_primary and not secondary.child("forceConversion").value:
+        expected = "no value, because a primary zone cannot become a secondary; delete the Zone and create it again"
+        yield secondary.error(expected, FieldErrorType.FORBIDDEN)
+
+
+def _validate_primaries(primaries: Field) -> Iterator[FieldError]:
+    if errors := list(require_list(primaries, "a list of the primaries' addresses", MAX_PRIMARIES)):
+        yield from errors
+        return
+    items = list(primaries.items())
+    yield from (item.error(EXPECTED_PRIMARY) for item in items if _parse_primary(item) is None)
+    yield from validate_unique(items, _parse_primary, "address")
+
+
+def _parse_primary(item: Field) -> Address | None:
+    try:
+        server = parse_server(item.text or "")
+    except ValueError:
+        return None
+    return server if isinstance(server, Address) else None  # A name could resolve to an address that is not allowed.

@@ -1,0 +1,220 @@
+"""The refresh and retry timers of secondary zones (RFC 1034 section 4.3.5)."""
+
+from __future__ import annotations
+
+import random
+from base64 import b64decode
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+import dns.exception
+import dns.name
+import dns.tsig
+import structlog
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.group import SECRETS
+from controllers.probe.address import Address
+from controllers.providers.hosted.parameters import is_allowed_primary, parse_address_port
+from controllers.providers.hosted.secondary.copy import ZoneCopy
+from controllers.providers.hosted.secondary.primary import Primary, PrimaryError
+from controllers.providers.hosted.zoneunit.serial import is_ahead
+from controllers.runtime.controller import Controller, Requeue
+from kube.client import Client
+from kube.errors import Forbidden, KubeError, NotFound
+from kube.objects import ObjectKey
+from kube.ratelimit import Backoff
+
+ALGORITHMS: Final = ("hmac-sha256", "hmac-sha384", "hmac-sha512")
+_RETRY: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=3600.0)
+_MAX_FIRST_RETRY_S: Final = 60.0
+"""Until the first transfer, there are no SOA timers, and name servers do not accept a NOTIFY."""
+
+_log = structlog.get_logger(__name__)
+
+
+class RefreshError(Exception):
+    """A refresh that failed, with the reason for the Programmed condition."""
+
+    def __init__(self, reason: Reason, message: str) -> None:
+        super().__init__(message)
+        self.condition = condition_false(reason, message)
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """Where a zone comes from. `allowed` is the ZoneClass's list of addresses and prefixes."""
+
+    domain: str
+    primaries: tuple[str, ...]
+    allowed: tuple[str, ...]
+    secret: ObjectKey | None
+    generation: int = 0
+    """The generation of the Zone. Any edit causes a refresh."""
+
+
+@dataclass(slots=True)
+class RefreshState:
+    """What is known about one secondary zone.
+
+    Attributes:
+        source: None while the zone must not be refreshed.
+        refreshed: When `primary` last confirmed `copy`, in a response signed with the key named `tsig_key`.
+        failure: The result of the latest refresh, if it failed.
+        is_checked: Whether a refresh has ended since `source` was set.
+        notifications: The NOTIFY count of each name server.
+    """
+
+    source: Source | None = None
+    copy: ZoneCopy | None = None
+    refreshed: datetime | None = None
+    primary: str | None = None
+    tsig_key: str | None = None
+    failure: ConditionResult | None = None
+    failures: int = 0
+    is_checked: bool = False
+    notifications: frozenset[tuple[str, int]] = field(default_factory=frozenset)
+
+    @property
+    def expires(self) -> datetime | None:
+        if self.copy is None or self.refreshed is None:
+            return None
+        return self.refreshed + timedelta(seconds=self.copy.expire_s)
+
+    def has_expired(self, now: datetime) -> bool:
+        return self.expires is not None and self.expires <= now
+
+    def delay_s(self) -> float:
+        """Return the longest delay until the next refresh."""
+        if self.failures:
+            return min(_RETRY.delay_s(self.failures - 1), self.copy.retry_s if self.copy else _MAX_FIRST_RETRY_S)
+        assert self.copy is not None, "a successful refresh leaves a copy"
+        return self.copy.refresh_s
+
+
+class Refresher:
+    """A controller that keeps the copies in `zones` fresh, and calls `notify` with the Zone after each attempt."""
+
+    def __init__(self, client: Client, notify: Callable[[ObjectKey], None], wall_clock: Callable[[], datetime]) -> None:
+        self._client = client
+        self._notify = notify
+        self._wall_clock = wall_clock
+        self.zones: dict[ObjectKey, RefreshState] = {}
+        self.controller = Controller("hosted-secondary", self._reconcile, workers=8, stop_grace_s=0)
+
+    def track(self, key: ObjectKey, source: Source | None, notifications: frozenset[tuple[str, int]]) -> None:
+        """Refresh a zone at once if its source has changed, or if a name server has received a NOTIFY."""
+        state = self.zones[key]
+        if source != state.source:
+            state.source, state.failure, state.failures, state.is_checked = source, None, 0, False
+            self.controller.enqueue(key)
+        if notifications - state.notifications:
+            self.controller.enqueue(key)
+        state.notifications = notifications
+
+    async def _reconcile(self, key: ObjectKey) -> Requeue | None:
+        state = self.zones.get(key)
+        if state is None or state.source is None:
+            return None
+        source = state.source
+        try:
+            await self._refresh(state, source)
+        except RefreshError as error:
+            if state.source != source:
+                return None  # `track` has queued another attempt.
+            if error.condition != state.failure:
+                _log.warning("Cannot refresh the secondary zone", zone=str(key), error=str(error))
+            state.failure, state.failures = error.condition, state.failures + 1
+        if state.source != source:
+            return None
+        state.is_checked = True
+        self._notify(key)
+        return Requeue(state.delay_s() * random.uniform(0.9, 1.0))
+
+    async def _refresh(self, state: RefreshState, source: Source) -> None:
+        """Try each primary in order. Raises RefreshError."""
+        addresses = require_allowed(source.primaries, source.allowed)
+        key = await self._read_key(source.secret) if source.secret is not None else None
+        errors: dict[Address, PrimaryError] = {}
+        for address in addresses:
+            started = self._wall_clock()
+            current = state.copy
+            try:
+                primary = Primary(address, dns.name.from_text(source.domain), key)
+                copy = await fetch_latest(primary, current, has_expired=state.has_expired(started))
+            except PrimaryError as error:
+                errors[address] = error
+                continue
+            if state.source == source:
+                state.copy, state.refreshed, state.primary = copy, started, str(address)
+                state.tsig_key = key.name.to_text(omit_final_dot=True) if key is not None else None
+                state.failure, state.failures = None, 0
+            return
+        is_denied = any(error.is_denied for error in errors.values())
+        message = " ".join(f"Cannot transfer from {address}: {error}." for address, error in errors.items())
+        raise RefreshError(Reason.PROVIDER_ACCESS_DENIED if is_denied else Reason.PROVIDER_UNAVAILABLE, message)
+
+    async def _read_key(self, secret: ObjectKey) -> dns.tsig.Key:
+        try:
+            return parse_key(await self._client.get(SECRETS, **secret._asdict()), secret)
+        except NotFound as error:
+            raise RefreshError(Reason.PROVIDER_INVALID_REQUEST, f"Secret {secret} does not exist.") from error
+        except Forbidden as error:
+            fix = f"Ask an administrator to add it to the chart value providers.hosted.tsigSecrets.{secret.namespace}."
+            raise RefreshError(
+                Reason.PROVIDER_ACCESS_DENIED, f"The manager may not read Secret {secret}. {fix}"
+            ) from error
+        except KubeError as error:
+            raise RefreshError(Reason.PROVIDER_UNAVAILABLE, f"Cannot read Secret {secret}.") from error
+
+
+async def fetch_latest(primary: Primary, current: ZoneCopy | None, *, has_expired: bool) -> ZoneCopy:
+    """Return `current` if it is up to date, or else transfer the zone. Raises PrimaryError.
+
+    Once the copy has expired, an older serial is accepted, because the primary may have reset it.
+    """
+    if current is None:
+        return await primary.transfer()
+    serial = await primary.query_serial()
+    if serial == current.serial:
+        return current
+    if has_expired:
+        return await primary.transfer()
+    if is_ahead(serial, current.serial):
+        copy = await primary.transfer()
+        serial = copy.serial
+        if is_ahead(serial, current.serial):
+            return copy
+    raise PrimaryError(f"its serial {serial} is not greater than ours, {current.serial}; raise it on the primary")
+
+
+def require_allowed(primaries: Iterable[str], allowed: Collection[str]) -> list[Address]:
+    """Return the addresses of the primaries. Raises RefreshError unless all of them are in `allowed`."""
+    addresses = []
+    for text in primaries:
+        try:
+            address = parse_address_port(text)
+        except ValueError as error:
+            raise RefreshError(Reason.PROVIDER_INVALID_REQUEST, f"The primary {text} is not an IP address.") from error
+        if not is_allowed_primary(address.host, allowed):
+            problem = f"The ZoneClass does not allow transfers from {address.host}."
+            raise RefreshError(Reason.PROVIDER_INVALID_REQUEST, f"{problem} Ask its owner to extend allowedPrimaries.")
+        addresses.append(address)
+    return addresses
+
+
+def parse_key(secret: Mapping[str, Any], key: ObjectKey) -> dns.tsig.Key:
+    """Return the TSIG key in a Secret. Raises RefreshError, which never quotes the Secret."""
+    expected = f"name, algorithm ({', '.join(ALGORITHMS)}) and secret (base64 text)"
+    invalid = RefreshError(Reason.PROVIDER_INVALID_REQUEST, f"Secret {key} must have the entries {expected}.")
+    try:
+        name, algorithm, text = (
+            b64decode(secret["data"][entry]).decode("ascii").strip() for entry in ("name", "algorithm", "secret")
+        )
+        if algorithm not in ALGORITHMS or not name or not text:
+            raise invalid
+        return dns.tsig.Key(name, b64decode(text, validate=True), algorithm)
+    except (KeyError, ValueError, dns.exception.DNSException):
+        raise invalid from None

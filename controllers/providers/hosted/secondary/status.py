@@ -1,0 +1,23 @@
+"""The transfer state that a secondary Zone reports."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import Field
+
+from zonemodel.model import Model
+
+
+class SecondaryStatus(Model):
+    """Transfer state of a secondary zone."""
+
+    serial: Annotated[int | None, Field(description="SOA serial of the copy. Absent until the first transfer.")] = None
+    record_sets: Annotated[int | None, Field(description="Number of record sets in the copy.")] = None
+    primary: Annotated[str | None, Field(description="Primary that answered the last successful refresh.")] = None
+    tsig_key: Annotated[str | None, Field(description="Name of the TSIG key that signed that refresh.")] = None
+    last_refresh_time: Annotated[str | None, Field(description="Time of that refresh (RFC 3339).")] = None
+    expire_time: Annotated[
+        str | None, Field(description="Time at which the copy stops being served unless it is refreshed (RFC 3339).")
+    ] = None
+    error: Annotated[str | None, Field(description="Why the latest refresh failed. Absent if it succeeded.")] = None

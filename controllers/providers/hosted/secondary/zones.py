@@ -1,0 +1,192 @@
+"""What a secondary zone publishes and reports, and when it becomes a primary zone."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+from typing import Final
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.zone import Secondary, describe_read_only
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.providers.hosted.parameters import ZoneHeader, parse_address_port
+from controllers.providers.hosted.secondary.copy import ZoneCopy
+from controllers.providers.hosted.secondary.refresher import Refresher, RefreshState, Source
+from controllers.providers.hosted.secondary.status import SecondaryStatus
+from controllers.providers.hosted.zoneunit.generated import GeneratedZone, Generation
+from controllers.providers.hosted.zoneunit.snapshot import RecordKey
+from controllers.providers.hosted.zoneunit.view import HostedView, PublishAction, PublishDecision
+from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter
+from kube.client import Client
+from kube.objects import ObjectKey
+from kube.text import format_list, pluralize
+from kube.timestamp import format_time
+from zonemodel.hosted_zone import SIGNER_TYPES, SecondaryState
+from zonemodel.name import APEX
+from zonemodel.snapshot import Snapshot, name_server_addresses
+
+FIRST_TRANSFER: Final = condition_false(Reason.PROVIDER_CHANGE_PENDING, "Waiting for the first transfer.")
+_MAX_NAMES_IN_MESSAGE: Final = 5
+_FORCE: Final = "To go ahead anyway, run `dns-api zone convert --accept-losses` or set spec.secondary.forceConversion."
+
+
+class SecondaryZones:
+    """The copies of all secondary zones. `notify` is called with a Zone whose copy or transfer state has changed."""
+
+    def __init__(self, client: Client, notify: Callable[[ObjectKey], None], wall_clock: Callable[[], datetime]) -> None:
+        self._writer = HostedZoneWriter(client)
+        self._wall_clock = wall_clock
+        self._refresher = Refresher(client, notify, wall_clock)
+        self.controller = self._refresher.controller
+
+    def forget(self, key: ObjectKey) -> None:
+        self._refresher.zones.pop(key, None)
+
+    async def generate(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Generation | None:
+        """Return what to publish and report, or None if the zone publishes its RecordSets. Raises KubeError."""
+        spec = main.spec.zone.secondary
+        is_forced = spec is not None and bool(spec.force_conversion)
+        has_published_copy = view.manifest is not None and view.manifest.spec.secondary is not None
+        is_primary = is_forced or (spec is None and not has_published_copy)
+        if is_primary:
+            self.forget(view.key)
+            return None
+
+        if view.key not in self._refresher.zones:
+            self._refresher.zones[view.key] = await self._recover(view, main)
+        state = self._refresher.zones[view.key]
+        may_transfer = spec is not None and decision.action is PublishAction.SERVE
+        source = _build_source(main, spec, decision) if spec is not None and may_transfer else None
+        self._refresher.track(view.key, source, _notifications(view))
+        if spec is None:
+            return _delay_conversion(view, state, decision)
+        return follow_primary(main.spec.zone.domain_name, spec, state, decision.header, self._wall_clock())
+
+    async def _recover(self, view: HostedView, main: ZoneUnit) -> RefreshState:
+        """Return the state that an earlier manager has left in the snapshot and the status."""
+        if view.manifest is None or view.manifest.spec.secondary is None:
+            return RefreshState()
+        snapshot = await self._writer.fetch_snapshot(view.manifest)
+        if not isinstance(snapshot, Snapshot):
+            return RefreshState()
+        status = _stored_status(main)
+        # Without a status, as after a restore, the copy gets a new lifetime. Serving old data beats an outage.
+        refreshed = datetime.fromisoformat(status.last_refresh_time) if status.last_refresh_time else self._wall_clock()
+        return RefreshState(None, ZoneCopy.from_snapshot(snapshot), refreshed, status.primary, status.tsig_key)
+
+
+def _stored_status(main: ZoneUnit) -> SecondaryStatus:
+    provider = main.status.zone.provider if main.status.zone is not None else None
+    data = provider.data if provider is not None else None
+    return SecondaryStatus.model_validate((data or {}).get("secondary", {}))
+
+
+def _build_source(main: ZoneUnit, spec: Secondary, decision: PublishDecision) -> Source:
+    zone, ref = main.spec.zone, spec.tsig_secret_ref
+    secret = ObjectKey(main.meta.namespace, ref.name) if ref is not None else None
+    return Source(zone.domain_name, spec.primaries, decision.allowed_primaries, secret, zone.observed_generation)
+
+
+def _notifications(view: HostedView) -> frozenset[tuple[str, int]]:
+    reports = view.manifest.servers if view.manifest is not None else ()
+    return frozenset((each.name, each.notifications) for each in reports if each.notifications)
+
+
+def follow_primary(
+    domain: str, spec: Secondary, state: RefreshState, header: ZoneHeader | None, now: datetime
+) -> Generation:
+    """Return the outcome for a secondary zone. `header` is the one that its ZoneClass would give it."""
+    refusal = f"Not published, because {describe_read_only(domain, spec, is_catalog=False)}."
+    data = {"secondary": build_status(state).dump()}
+    if state.copy is None or state.expires is None:
+        return Generation(None, refusal, state.failure or FIRST_TRANSFER, data)
+
+    # After a restart, the manager tries the primaries before it takes a zone offline.
+    is_awaiting_refresh = state.source is not None and not state.is_checked
+    has_expired = state.has_expired(now)
+    if has_expired and is_awaiting_refresh:
+        return Generation(None, refusal, condition_false(Reason.PROVIDER_CHANGE_PENDING, "Refreshing the zone."), data)
+
+    secondary = SecondaryState(primaries=_hosts(spec.primaries), expired=has_expired)
+    zone = _build_zone(state.copy, header, secondary)
+    wait_s = None if has_expired else (state.expires - now).total_seconds()
+    return Generation(zone, refusal, _describe_failure(state, has_expired=has_expired), data, wait_s)
+
+
+def _describe_failure(state: RefreshState, *, has_expired: bool) -> ConditionResult | None:
+    assert state.copy is not None, "only a zone with a copy can be served"
+    assert state.expires is not None, "a copy has a lifetime"
+    if has_expired:
+        consequence = f"The copy expired at {format_time(state.expires)}, so queries get SERVFAIL."
+    elif state.failure is not None:
+        consequence = f"Serial {state.copy.serial} is served until {format_time(state.expires)}."
+    else:
+        return None
+    cause = state.failure or condition_false(Reason.PROVIDER_UNAVAILABLE, "The zone is not being refreshed.")
+    return ConditionResult(cause.status, cause.reason, f"{cause.message} {consequence}")
+
+
+def build_status(state: RefreshState) -> SecondaryStatus:
+    return SecondaryStatus(
+        serial=state.copy.serial if state.copy is not None else None,
+        record_sets=len(state.copy.entries) if state.copy is not None else None,
+        primary=state.primary,
+        tsig_key=state.tsig_key,
+        last_refresh_time=format_time(state.refreshed) if state.refreshed is not None else None,
+        expire_time=format_time(state.expires) if state.expires is not None else None,
+        error=state.failure.message if state.failure is not None else None,
+    )
+
+
+def _hosts(primaries: Iterable[str]) -> tuple[str, ...]:
+    hosts = set()
+    for text in primaries:
+        with suppress(ValueError):  # The refresh reports it.
+            hosts.add(parse_address_port(text).host)
+    return tuple(sorted(hosts))
+
+
+def _build_zone(copy: ZoneCopy, header: ZoneHeader | None, secondary: SecondaryState) -> GeneratedZone | None:
+    if header is None:
+        return None
+    copied = replace(header, soa=copy.soa, name_servers=copy.name_servers)
+    return GeneratedZone(copied, copy.entries, copy.serial, secondary)
+
+
+def _delay_conversion(view: HostedView, state: RefreshState, decision: PublishDecision) -> Generation | None:
+    """Keep serving the last copy of a former secondary zone until its RecordSets can take over without a gap."""
+    assert view.manifest is not None, "a copy is published"
+    assert view.manifest.spec.secondary is not None, "a copy is published"
+    if state.copy is None:
+        obstacle = "Pages of the published copy are missing."
+    elif decision.action is not PublishAction.SERVE or decision.header is None:
+        obstacle = "The ZoneClass cannot be used."
+    else:
+        items = (item for part in view.parts for item in part.spec.record_sets)
+        obstacle = find_conversion_obstacle(state.copy, items, decision.header)
+    if not obstacle:
+        return None
+    zone = _build_zone(state.copy, decision.header, view.manifest.spec.secondary) if state.copy is not None else None
+    message = f"The last transferred copy is still published. {obstacle} {_FORCE}"
+    refusal = "Not published, because the conversion of the zone is incomplete. See the Zone's conditions."
+    data = {"secondary": build_status(state).dump()}
+    return Generation(zone, refusal, condition_false(Reason.PROVIDER_CHANGE_DEFERRED, message), data)
+
+
+def find_conversion_obstacle(copy: ZoneCopy, items: Iterable[UnitRecordSet], header: ZoneHeader) -> str:
+    """Return why replacing a copy with `items` and the ZoneClass's `header` would break answers, or "" if it would not."""
+    if RecordKey(APEX, SIGNER_TYPES["DNSKEY"]) in copy.entries:
+        return (
+            "The primary signs the zone, and resolvers reject it without those keys while the parent has a DS record."
+        )
+    declared = {RecordKey(item.name, item.type) for item in items if item.allowed and not item.deletion_requested}
+    glue = name_server_addresses(
+        Snapshot(header.domain_name, 0, header.soa, header.name_servers, header.transfer, "", {})
+    )
+    missing = sorted(copy.entries.keys() - declared - glue.keys())
+    if not missing:
+        return ""
+    names = format_list([f"{key.name} {key.type}" for key in missing], _MAX_NAMES_IN_MESSAGE)
+    return f"No RecordSet declares {pluralize(len(missing), 'record set')} of it: {names}."

@@ -1,0 +1,35 @@
+{{- if and .Values.providers.hosted.enabled .Values.rbac.create }}
+{{- range $namespace, $secrets := .Values.providers.hosted.tsigSecrets }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  namespace: {{ $namespace | quote }}
+  name: {{ include "dns-api.fullname" $ }}-tsig
+  labels:
+    {{- include "dns-api.labels" $ | nindent 4 }}
+rules:
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get]
+  {{- if not (has "*" $secrets) }}
+  resourceNames: {{ toJson $secrets }}
+  {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  namespace: {{ $namespace | quote }}
+  name: {{ include "dns-api.fullname" $ }}-tsig
+  labels:
+    {{- include "dns-api.labels" $ | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ include "dns-api.fullname" $ }}-tsig
+subjects:
+- kind: ServiceAccount
+  namespace: {{ $.Release.Namespace | quote }}
+  name: {{ include "dns-api.service-account" (list $ "manager") }}
+{{- end }}
+{{- end }}
