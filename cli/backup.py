@@ -95,9 +95,10 @@ def backup_command(
 
 
 def referenced_secrets(objects: Objects) -> list[ObjectKey]:
-    """Return the Secrets that identities and update keys refer to."""
+    """Return the Secrets that identities, update keys and secondary zones refer to."""
     paths = {ref: path for ref, path in IDENTITY_SECRET_REFS.items() if path}
     paths[UPDATE_KEYS] = ["secretRef"]
+    paths[ZONES] = ["secondary", "tsigSecretRef"]
     secrets = []
     for ref, path in paths.items():
         for key, obj in objects[ref].items():

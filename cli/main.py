@@ -28,6 +28,7 @@ COMMANDS: Final = {
     "up": ("cli.run.up", "Run the API server, manager and name server in one process."),
     "zone": ("cli.zone.command", "Create, configure, import and export zones."),
     "record": ("cli.record.command", "Add, set, delete and list records."),
+    "name-server": ("cli.name_server_command", "Add, list and remove name servers."),
     "console": ("cli.console.command", "Serve the web console for any cluster."),
     "apply": ("cli.objects.apply", "Apply manifests."),
     "plan": ("cli.plan.command", "Preview the changes that manifests would make."),

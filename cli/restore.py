@@ -341,7 +341,8 @@ def _build_manifest(ref: ResourceRef, saved: Object, uids: dict[str, str]) -> Ob
     metadata = _build_metadata(saved["metadata"], uids)
     obj: Object = _without(saved, "status") | {"apiVersion": ref.api_version, "kind": ref.kind, "metadata": metadata}
     spec = obj.get("spec", {})
-    if ref == HOSTED_ZONES and "serial" in spec and "soaSignatures" not in spec:  # Only the manager can sign a serial.
+    # Only the manager can sign a serial, and that of a secondary zone is its primary's.
+    if ref == HOSTED_ZONES and "serial" in spec and spec.keys().isdisjoint(("soaSignatures", "secondary")):
         obj["spec"] = spec | {"serial": next_serial(spec["serial"], int(time.time()) + spec.get("serialOffset", 0))}
     elif ref == RECORD_WITHDRAWAL_WAIVERS and spec["claimRef"]["uid"] in uids:
         obj["spec"] = spec | {"claimRef": spec["claimRef"] | {"uid": uids[spec["claimRef"]["uid"]]}}

@@ -16,6 +16,7 @@ from cli.key_formats import Address, Credentials, ZoneKey
 from cli.output import escape_line
 from cli.record.access import Reader
 from cli.record.store import Record, get_zone, list_records
+from cli.record.store import require_writable
 from cli.record.values import REVERSE_SUFFIXES, parse_name
 from cli.zone.manifests import Manifest
 from controllers.api.group import API_VERSION, GROUP, SECRETS, SERVICES
@@ -140,6 +141,7 @@ async def _find_zone(client: Client, text: str, namespace: str, warnings: list[s
     key = ObjectKey.parse(zone)
     if key.namespace not in (namespace, text.partition("/")[0]):
         raise CommandError(f"no Zones match {text} in namespace {namespace}; did you mean {key}?")
+    require_writable(zone)
     return key, zone["spec"]["domainName"]
 
 

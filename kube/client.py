@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import ssl
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass
@@ -242,6 +243,11 @@ class Client:
     @property
     def url(self) -> str:
         return self._require_transport().base_url
+
+    @property
+    def ssl_context(self) -> ssl.SSLContext | None:
+        """The context that verifies the API server, or None if it uses the system's roots or no TLS."""
+        return self._require_transport().ssl_context
 
     async def get_raw(self, path: str, *, accept: str | None = None) -> dict[str, Any]:
         """GET a non-resource path such as `/version`. Raises ResourceNotServed on 404."""

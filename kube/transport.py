@@ -83,6 +83,7 @@ class Transport:
         self._config = config
         self._report_warning = warn or _log_warning
         self.base_url = config.url.rstrip("/")
+        self.ssl_context = config.ssl_context
         self._refresh_task: asyncio.Task[bool] | None = None
         self._warned: set[str] = set()
         tls = config.ssl_context or (client_context() if config.url.startswith("https:") else True)

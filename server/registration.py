@@ -49,6 +49,11 @@ def build_endpoint_slice(
     }
 
 
+def registration_name(server: str, group: str) -> str:
+    """Return the name of the EndpointSlice with which a server registers."""
+    return re.sub(r"[^a-z0-9]+", "-", f"{group_service(SERVICE, group)}-{server}".lower())
+
+
 @asynccontextmanager
 async def registered(
     client: Client, server: str, address: str, port: int, *, any_api: bool = False, group: str = DEFAULT_SERVER_GROUP
@@ -57,7 +62,7 @@ async def registered(
 
     Unless `any_api` is set, it registers only with `dns-api up`. In a cluster, Kubernetes maintains the EndpointSlices.
     """
-    name = re.sub(r"[^a-z0-9]+", "-", f"{group_service(SERVICE, group)}-{server}".lower())
+    name = registration_name(server, group)
     writing, active = asyncio.Lock(), asyncio.Event()
 
     async def refresh() -> None:

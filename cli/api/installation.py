@@ -16,6 +16,9 @@ from standalone.up.instances import UP_CONTEXT, select_files
 
 NAME_PREFIX_LABEL: Final = f"{GROUP}/name-prefix"
 LOOKUP_TIMEOUT_S: Final = 5
+NAME_SERVER_LABEL: Final = f"{GROUP}/name-server"
+"""The label of the Secret that stands for a name server's credential."""
+NAME_SERVER_ADDRESS: Final = f"{GROUP}/name-server-address"
 
 
 async def installed_name(client: Client, default: str) -> str:

@@ -164,9 +164,13 @@ def evaluate_dnssec(name: str, status: Object, now: datetime) -> Finding:
 async def check_delegations(reader: Reader) -> AsyncIterator[Finding]:
     """Check that each Zone is delegated to its `status.nameServers`."""
     resolver = DelegationResolver(NetworkDnsClient(), system_resolvers(), TIMEOUT_S)
-    zones = [each async for each in scan(reader, ZONES) if (each.get("status") or {}).get("nameServers")]
+    zones = [each async for each in scan(reader, ZONES) if _is_delegable(each)]
     for found in await map_concurrently(partial(_check_delegation, resolver), zones, 8):
         yield found
+
+
+def _is_delegable(zone: Object) -> bool:
+    return bool((zone.get("status") or {}).get("nameServers")) and not zone["spec"].get("catalog")
 
 
 async def _check_delegation(resolver: DelegationResolver, zone: Object) -> Finding:

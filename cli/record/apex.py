@@ -6,9 +6,13 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
+import dns.name
+import dns.rdatatype
+
 from cli.record.access import is_partial
 from cli.record.changes import is_rejected
 from cli.record.glue import build_glue, header_of, read_zone_class
+from cli.record.published import is_generated, read_published_zone
 from cli.record.store import Record, summarize_status
 from cli.zone.manifests import Manifest, class_key
 from controllers.api.group import HOSTED_ZONES
@@ -18,6 +22,8 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from zonemodel.name import APEX, OwnerName, owner_fqdn
+from zonemodel.records.rdata import format_rdata
+from zonemodel.rrset import RRset
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +46,8 @@ class ApexRecord:
 
     @property
     def manager(self) -> str:
+        if is_generated(self.zone):
+            return "catalog" if self.zone["spec"].get("catalog") else "primary server"
         return "zone settings" if is_hosted(self.zone) else "provider"
 
 
@@ -56,15 +64,30 @@ async def read_snapshot(client: Client, zone: Manifest) -> Manifest | None:
 
 
 async def read_apex_records(client: Client, zone: Manifest, records: Sequence[Record]) -> list[ApexRecord]:
-    """Return what the user can find out about these records. Addresses that one of `records` replaces are omitted."""
+    """Return what the user can find out about these records. Addresses that one of `records` replaces are omitted.
+
+    For a secondary or catalog zone, these are all of its records.
+    """
     servers = zone.get("status", {}).get("nameServers")
     if not servers:
         return []  # The zone is not served.
-    header = header_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
+    if is_generated(zone):
+        with suppress(Forbidden):
+            return [_from_rrset(zone, each) for each in (await read_published_zone(client, zone)).rrsets]
+    header = None if is_generated(zone) else header_of(await read_zone_class(client, zone), zone["spec"]["domainName"])
     if header is None:
         return [ApexRecord(zone, APEX, "NS", None, tuple(f"{each.removesuffix('.')}." for each in servers))]
     snapshot = await read_snapshot(client, zone)
     return build_apex_records(zone, header, snapshot["spec"].get("serial") if snapshot else None, records)
+
+
+def _from_rrset(zone: Manifest, rrset: RRset) -> ApexRecord:
+    origin = dns.name.from_text(zone["spec"]["domainName"])
+    name = OwnerName(dns.name.from_wire(rrset.owner, 0)[0].relativize(origin).to_text())
+    values = tuple(format_rdata(rrset.rdtype, each) for each in rrset.rdatas)
+    return ApexRecord(
+        zone, name, dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rrset.rdtype)), rrset.ttl_s, values
+    )
 
 
 def build_apex_records(

@@ -16,7 +16,7 @@ from cli.objects.apply import FIELD_MANAGER as APPLY_MANAGER
 from cli.record.access import Reader, is_partial
 from cli.record.glue import Glue
 from cli.record.rejection import explain_rejection
-from cli.record.store import Record, summarize_status
+from cli.record.store import Record, require_writable, summarize_status
 from cli.record.values import InputError, parse_value
 from cli.zone.builder import build_record_set
 from cli.zone.manifests import Manifest, zone_ref_key
@@ -130,6 +130,7 @@ class ZoneEditor:
 
     def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
+        require_writable(self._zone)
         old = self.find(name, kind)
         body = self._build_body(kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)

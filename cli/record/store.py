@@ -26,6 +26,7 @@ from controllers.api.endpoint import (
 from controllers.api.group import CONFIRM_CHANGE, DNSSEC_LABEL, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
+from controllers.api.zone import Secondary, describe_read_only
 from kube.client import Client
 from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
@@ -86,6 +87,14 @@ def summarize_status(obj: Mapping[str, Any]) -> str:
         if condition["status"] != "True":
             return str(condition.get("reason", "Pending"))
     return "Programmed"
+
+
+def require_writable(zone: Mapping[str, Any]) -> None:
+    """Raise CommandError for a secondary or catalog zone, which does not publish RecordSets."""
+    spec = zone["spec"]
+    secondary = Secondary.model_validate(spec["secondary"]) if "secondary" in spec else None
+    if reason := describe_read_only(spec["domainName"], secondary, is_catalog=bool(spec.get("catalog"))):
+        raise CommandError(reason)
 
 
 def guard_message(zone: Mapping[str, Any]) -> str:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import socket
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from ipaddress import ip_address
@@ -13,14 +14,16 @@ from typing import Annotated, Final
 import typer
 
 from cli.flags import parse_address, parse_listen_address, with_option_groups
+from cli.run.cache_dir import prepare_default_cache
 from cli.run.logs import LogFormat, LogFormatOption, LogLevel, LogLevelOption, configure_logging
 from cli.run.process import tune_gc
 from kube.client import Client
-from kube.config import connect
+from kube.config import connect, find_files, read_context
 from kube.errors import ConfigError
 from server.answer.chaos import ChaosConfig
 from server.answer.forward import exchange
 from server.config import Address, Limits, ObservabilityConfig, RateLimitConfig, ServerConfig, TlsConfig, ZoneFile
+from server.credential import JOIN_VARIABLE, JoinCode
 from server.listening.sockets import wildcard_addresses
 from server.process import run
 from server.protocol.address import LOOPBACK, NetworkSet
@@ -28,6 +31,7 @@ from server.transfer.config import Peer, SecondaryConfig, TransferAcl, TransferC
 from zonemodel.hosted_zone import Transfer, validate_server_group
 from zonemodel.name import WireName, to_wire
 
+_FIELD_MANAGER: Final = "dns-api-server"
 _DEFAULT_LIMITS: Final = Limits()
 _DEFAULT_RATE_LIMIT: Final = RateLimitConfig()
 _DEFAULT_CHAOS: Final = ChaosConfig()
@@ -378,6 +382,12 @@ def server_command(
     kubeconfig: Annotated[
         Path | None, typer.Option(help="Kubeconfig of the cluster whose HostedZones to serve.")
     ] = None,
+    join: Annotated[
+        str | None,
+        typer.Option(
+            envvar=JOIN_VARIABLE, metavar="CODE", help="Code from `dns-api name-server add`, instead of a kubeconfig."
+        ),
+    ] = None,
     name: Annotated[str | None, typer.Option(help="Server name in HostedZone status. Default: the host name.")] = None,
     server_group: Annotated[
         str | None,
@@ -396,7 +406,11 @@ def server_command(
     update_gateway: Annotated[
         str | None, typer.Option(metavar="HOST:PORT", help="Forward dynamic updates to this gateway.")
     ] = None,
-    cache_dir: Annotated[Path | None, typer.Option(help="Directory for caching the last valid zone snapshots.")] = None,
+    cache_dir: Annotated[
+        Path | None,
+        typer.Option(help="Directory for the last valid zones. Default: below $STATE_DIRECTORY or ~/.local/state."),
+    ] = None,
+    no_cache: Annotated[bool, typer.Option("--no-cache", help="Keep no zones on disk.")] = False,
     ready_fd: Annotated[
         int | None, typer.Option(metavar="FD", help="Write the listen addresses to this file descriptor after startup.")
     ] = None,
@@ -406,12 +420,21 @@ def server_command(
     """Run the authoritative name server.
 
     Serves the zones from --zonefile, --zone-dir and --secondary. Serves HostedZone objects if none is set, or if
-    --kubeconfig is set. SIGHUP reloads zone files, TSIG keys, the TLS certificate and cookie secrets.
+    --kubeconfig or --join is set. SIGHUP reloads zone files, TSIG keys, the TLS certificate and cookie secrets.
     """
     configure_logging(log_format=log_format, level=log_level)
-    config = replace(options.build_config(name or socket.gethostname()), cache_dir=cache_dir)
-    if kubeconfig is not None or not (config.zone_files or config.zone_dirs or config.transfer.secondaries):
-        config = replace(config, client=_connect(kubeconfig), register=registration)
+    if no_cache and cache_dir is not None:
+        raise typer.BadParameter("cannot be combined with --cache-dir", param_hint="--no-cache")
+    if join is not None:
+        code = _parse_join_code(join, {"--kubeconfig": kubeconfig, "--name": name, "--server-group": server_group})
+        config, api_url = _join(options.build_config(code.name), code, register=registration), code.url
+        server_group = code.group or None
+    else:
+        config, api_url = _connect(
+            options.build_config(name or socket.gethostname()), kubeconfig, register=registration
+        )
+    if not no_cache:
+        config = replace(config, cache_dir=cache_dir or _default_cache(config, api_url))
     if server_group is not None:
         config = _join_group(config, server_group)
     if update_gateway is not None:
@@ -444,9 +467,44 @@ def _join_group(config: ServerConfig, name: str) -> ServerConfig:
     return replace(config, group=group, cache_dir=cache_dir)
 
 
-def _connect(kubeconfig: Path | None) -> Client:
+def _parse_join_code(text: str, excluded: Mapping[str, object]) -> JoinCode:
+    """Parse --join. `excluded` has the values of the flags that the code replaces."""
+    for flag, value in excluded.items():
+        if value is not None:
+            raise typer.BadParameter(f"cannot be combined with --join or ${JOIN_VARIABLE}", param_hint=flag)
     try:
-        return connect(kubeconfig, field_manager="dns-api-server")
+        return JoinCode.decode(text)
+    except ValueError as error:
+        raise typer.BadParameter(f"the code {error}", param_hint="--join") from None
+
+
+def _join(config: ServerConfig, code: JoinCode, *, register: bool) -> ServerConfig:
+    return replace(
+        config,
+        client=Client(code.client_config(), field_manager=_FIELD_MANAGER),
+        namespace=config.namespace or code.namespace,
+        register=register,
+        advertise=code.address,
+    )
+
+
+def _default_cache(config: ServerConfig, api_url: str | None) -> Path | None:
+    if api_url is not None:
+        return prepare_default_cache(f"{api_url} {config.namespace or ''} {config.name}")
+    if config.transfer.secondaries:
+        return prepare_default_cache(" ".join(map(str, config.listen)))
+    return None  # Zone files are on disk already.
+
+
+def _connect(config: ServerConfig, kubeconfig: Path | None, *, register: bool) -> tuple[ServerConfig, str | None]:
+    """Add an API client, unless the server has only local zones. Also return the API server's URL."""
+    has_local_zones = config.zone_files or config.zone_dirs or config.transfer.secondaries
+    if kubeconfig is None and has_local_zones:
+        return config, None
+    try:
+        files = find_files(kubeconfig, os.environ)
+        url = "in-cluster" if files is None else read_context(files, None).server
+        return replace(config, client=connect(files, field_manager=_FIELD_MANAGER), register=register), url
     except ConfigError as error:
         typer.echo(f"error: {error.message}; or use --zonefile to serve zone files", err=True)
         raise typer.Exit(1) from error

@@ -15,7 +15,7 @@ from cli.objects.apply import FIELD_MANAGER
 from cli.record.changes import Change, ZoneEditor, apply_changes, check_changes, format_diff, is_served, wait_for
 from cli.record.command import wait_error, wait_unless_blocked, with_progress
 from cli.record.glue import Glue, build_glue, glue_of, header_of, read_zone_class
-from cli.record.store import Record, find_owner, list_records
+from cli.record.store import Record, find_owner, list_records, require_writable
 from cli.verify import VerifyRequest, verify_zone
 from cli.zone.builder import ImportTarget, ZoneImportError, read_apex, source_header
 from cli.zone.convergence import RecordsPlan, format_glue, format_header, plan_records
@@ -143,6 +143,7 @@ def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
     key, zone_class, provider = ObjectKey.parse(zone), class_key(zone), zone["spec"]["provider"]["name"]
     if "deletionTimestamp" in zone["metadata"]:
         raise CommandError(f"Zone {key} is being deleted; import again when it is gone")
+    require_writable(zone)
     if request.zone_class not in (None, zone_class.name, str(zone_class)):
         raise CommandError(
             f"Zone {key} exists with ZoneClass {zone_class}; omit --zone-class, or choose another --name"

@@ -18,6 +18,7 @@ from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server,
 from cli.flags import parse_duration, with_option_groups
 from cli.ownership.command import CLOUDFLARE_TOKEN_ENV, CLOUDFLARE_URL_ENV
 from cli.record.access import Reader
+from cli.record.published import is_generated, read_pages
 from cli.record.store import get_zone
 from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
 from cli.zone.apply import EXIT_SKIPPED, ImportOptions, apply_import
@@ -39,6 +40,7 @@ from cli.zone.importer import (
 from cli.zone.lifecycle import ZoneRequest
 from cli.zone.lifecycle_command import create_command, delete_command, list_command, undelete_command
 from cli.zone.manifests import Manifest, ManifestError, ManifestFormat, dump_manifests, load_manifests
+from cli.zone.secondary_command import convert_command
 from cli.zone.settings_command import set_command, show_command
 from cli.zone.sources import SourceZone, from_cloudflare, from_route53, read_master_file, read_octodns
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
@@ -88,6 +90,8 @@ async def gather(client: Client, name: str, namespace: str) -> list[Manifest]:
     found = [(ZONES, zone), (ZONE_CLASSES, zone_class), (HOSTED_ZONES, hosted)] + [
         (RECORD_SETS, each) for each in members
     ]
+    if hosted is not None and is_generated(zone):
+        found += [(HOSTED_ZONES, page) for page in await read_pages(client, hosted)]
     return [{**manifest, **_type_meta(ref)} for ref, manifest in found if manifest is not None]
 
 
@@ -152,6 +156,7 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
         ("show", show_command),
         ("set", set_command),
         ("confirm", confirm_command),
+        ("convert", convert_command),
         ("delete", delete_command),
         ("undelete", undelete_command),
     ):

@@ -9,6 +9,7 @@ from typing import Final
 
 from cli.backup import dnssec_status
 from cli.record.apex import ApexRecord, published_by_key
+from cli.record.published import is_generated
 from cli.record.store import Record
 from cli.zone.manifests import Manifest
 
@@ -56,6 +57,8 @@ def _is_local(text: str) -> bool:
 
 def build_delegation(zone: Manifest, apex: Sequence[ApexRecord], records: Sequence[Record]) -> Delegation | None:
     """Return the delegation of a zone from the records that it serves, or None if it has no name servers yet."""
+    if is_generated(zone):  # A catalog is not delegated, and the delegation of a secondary zone is up to its primary.
+        return None
     domain = zone["spec"]["domainName"]
     names = [value.removesuffix(".") for each in apex if each.type == "NS" for value in each.values]
     if not names:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from cli.record.published import assemble_zone, is_generated
 from cli.zone.builder import ApexError, head_from_parameters, head_from_server_names
 from controllers.api.group import GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.config import CONTROLLER_NAME
@@ -55,6 +56,8 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
     domain = Fqdn(_text(zone, "spec.domainName"))
     if problem := validate_domain_name(domain):
         raise ZoneExportError(f"{_label(zone)}: spec.domainName {domain!r} {problem}")
+    if is_generated(zone):
+        return _export_published(manifests, zone, options)
     header = _find_header(manifests, zone, domain, options)
     skipped = [line for manifest in manifests if (line := _skip_reason(manifest, zone)) is not None]
     members = [
@@ -71,6 +74,20 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
         {"": record_sets},
     )
     return ZoneExport(ZoneData(to_wire(domain), tuple(rrsets(snapshot))), len(record_sets), tuple(skipped))
+
+
+def _export_published(manifests: Sequence[Manifest], zone: Manifest, options: ExportOptions) -> ZoneExport:
+    """Export a secondary or catalog zone, whose records are only in its HostedZones."""
+    if options.server_names or options.serial is not None:
+        raise ZoneExportError(f"{_label(zone)} is exported as it is served; omit --name-server and --serial")
+    manifest = _find(manifests, HOSTED_ZONES.kind, _key(zone))
+    if manifest is None:
+        raise ZoneExportError(f"{_label(zone)} has no RecordSets of its own, and its HostedZone is not available")
+    try:
+        data = assemble_zone(manifest, [each for each in manifests if _is_kind(each, HOSTED_ZONES.kind)])
+    except ValueError as error:
+        raise ZoneExportError(f"{_label(manifest)}: {error}") from error
+    return ZoneExport(data, len(data.rrsets), ())
 
 
 def _select_zone(manifests: Sequence[Manifest], options: ExportOptions) -> Manifest:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from cli.api.connection import CommandError
-from cli.api.installation import find_up_address
+from cli.api.installation import NAME_SERVER_LABEL, find_up_address
 from cli.record.access import Reader
 from cli.record.values import REVERSE_SUFFIXES, parse_name
 from cli.zone.builder import (
@@ -20,7 +20,8 @@ from cli.zone.builder import (
     zone_object_name,
 )
 from cli.zone.manifests import Manifest, class_key
-from controllers.api.group import GROUP, NAMESPACES, VERSION, ZONE_CLASSES, ZONES
+from cli.zone.primaries import allow_list, find_disallowed, parse_primaries
+from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -30,6 +31,7 @@ from controllers.providers.hosted.config import BINDING
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
 from kube.objects import ObjectKey
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_selector
 from zonemodel.name import Fqdn, is_at_or_below
 
 
@@ -44,6 +46,8 @@ class ZoneRequest:
         name_servers: NAME[=ADDRESS,...] entries for a new hosted class.
         apex: The SOA and NS records of an imported zone, which a new hosted class gets.
         with_class: Create a class from `apex` even if an existing one would do.
+        primaries: ADDRESS[:PORT] entries. If there are any, the zone is a secondary.
+        catalog: The zone is the catalog of its class.
     """
 
     domain: Fqdn
@@ -55,6 +59,8 @@ class ZoneRequest:
     dnssec: bool = False
     apex: Apex = field(default_factory=lambda: Apex(None, {"nameServers": []}))
     with_class: bool = False
+    primaries: Sequence[str] = ()
+    catalog: bool = False
 
     @property
     def zone_name(self) -> str:
@@ -95,6 +101,7 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
 
     Raises CommandError, or ZoneImportError if `request.apex` is needed and invalid.
     """
+    request = replace(request, primaries=parse_primaries(request.primaries))
     if request.with_class:
         return await _build_with_imported_class(client, request)
     try:
@@ -116,6 +123,8 @@ async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
 
     if chosen is None:
         return await _build_with_new_class(client, request, classes)
+    if refusal := _find_refusal(request, chosen):
+        raise CommandError(refusal)
     if request.dnssec and not _signs(chosen):
         return _build_with_signed_copy(request, chosen)
     return _build(request, chosen.key, chosen.spec.provider)
@@ -135,7 +144,26 @@ def _build(
     parameters = new_class_parameters or {}
     if creates_class and request.dnssec:
         parameters = parameters | {"dnssec": parameters.get("dnssec", {}) | {"enabled": True}}
-    return list(build_zone_manifests(request.domain, Apex(None, parameters), target))
+    if creates_class and request.primaries:
+        parameters = parameters | {"allowedPrimaries": allow_list(request.primaries)}
+    *classes, zone = build_zone_manifests(request.domain, Apex(None, parameters), target)
+    if request.primaries:
+        zone["spec"]["secondary"] = {"primaries": list(request.primaries)}
+    if request.catalog:
+        zone["spec"]["catalog"] = True
+        for each in classes:  # The class of a catalog is meant for other zones.
+            del each["metadata"]["annotations"][DEDICATED_ANNOTATION]
+    return [*classes, zone]
+
+
+def _find_refusal(request: ZoneRequest, zone_class: ZoneClass) -> str | None:
+    """Return the reason why a class cannot have the secondary or catalog zone that is requested."""
+    if request.primaries:
+        return find_disallowed(zone_class, request.primaries)
+    is_own_hosted = zone_class.spec.provider == BINDING.provider and zone_class.meta.namespace == request.namespace
+    if request.catalog and not is_own_hosted:
+        return f"a catalog needs a hosted ZoneClass in its own namespace, and {zone_class.key} is not one"
+    return None
 
 
 def _build_with_unreadable_class(request: ZoneRequest) -> list[Manifest]:
@@ -164,6 +192,8 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
     if request.apex.parameters["nameServers"]:
         return _build(request, request.class_key, BINDING.provider, dict(request.apex.parameters))
     servers = [_parse_name_server(each, request.domain) for each in request.name_servers]
+    if not servers and request.catalog:
+        raise CommandError("a catalog lists the zones of a ZoneClass; set --zone-class, or --name-server for a new one")
     if not servers:
         own = [each for each in classes if each.meta.namespace == request.namespace]
         servers = await _default_name_servers(client, request.domain, own)
@@ -210,7 +240,7 @@ async def _namespace_labels(client: Client, namespace: str) -> Mapping[str, str]
 
 def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: Mapping[str, str]) -> bool:
     """Return whether a class can be chosen for a user who did not name it."""
-    if zone_class.deleting or not _has_provider(zone_class, request):
+    if zone_class.deleting or not _has_provider(zone_class, request) or _find_refusal(request, zone_class):
         return False
     if zone_class.spec.provider.name == EXTERNAL and request.provider is None:
         return False  # It only observes DNS, so nobody would serve the zone.
@@ -269,7 +299,17 @@ async def _default_name_servers(client: Client, domain: str, classes: Sequence[Z
             f"no ZoneClass that you can read allows {domain}; set --zone-class NAMESPACE/NAME, or use the built-in name server "
             "with --name-server NAME=ADDRESS"
         )
-    return [{"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}]
+    first: Manifest = {"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}
+    return [first, *(each for each in await _added_name_servers(client, classes) if each["name"] != first["name"])]
+
+
+async def _added_name_servers(client: Client, classes: Sequence[ZoneClass]) -> list[Manifest]:
+    """Return the servers from `name-server add` that other zones list. The rest are meant to be hidden."""
+    listed = {server["name"]: server for each in classes for server in _parameters(each).get("nameServers", ())}
+    selector = f"{NAME_SERVER_LABEL},{group_selector(DEFAULT_SERVER_GROUP)}"
+    secrets = (await client.list(SECRETS, namespace="dns-api-system", label_selector=selector)).items
+    names = (each["metadata"]["name"].partition(".")[2] for each in secrets)
+    return [listed[name] for name in names if name in listed]
 
 
 async def create_zone(client: Client, manifests: Sequence[Manifest], *, dry_run: bool = False) -> Manifest:
@@ -293,10 +333,27 @@ async def zones_of_class(client: Client, zone_class: Manifest) -> list[Manifest]
 
 
 async def delete_dedicated_class(client: Client, zone: Manifest) -> None:
-    """Delete the ZoneClass that was generated for a Zone, once nothing uses it."""
+    """Delete the ZoneClass that was generated for a Zone, once nothing uses it, and the Zone's generated Secret."""
+    await delete_generated_secret(client, zone)
     with suppress(NotFound, Forbidden):
         key = class_key(zone)
         found = await client.get(ZONE_CLASSES, namespace=key.namespace, name=key.name)
         dedicated = is_dedicated(parse_zone_class(found), zone["spec"]["domainName"])
         if dedicated and not await zones_of_class(client, found):
             await client.delete(ZONE_CLASSES, namespace=key.namespace, name=key.name, uid=found["metadata"]["uid"])
+
+
+def tsig_secret_key(zone: Manifest) -> ObjectKey:
+    """Return the Secret in which `zone create` stores the TSIG key of a secondary zone."""
+    return ObjectKey(zone["metadata"]["namespace"], f"{zone['metadata']['name']}-tsig")
+
+
+async def delete_generated_secret(client: Client, zone: Manifest) -> None:
+    """Delete the TSIG key of a secondary zone, unless the user made its Secret."""
+    key = tsig_secret_key(zone)
+    if zone["spec"].get("secondary", {}).get("tsigSecretRef", {}).get("name") != key.name:
+        return
+    with suppress(NotFound, Forbidden):
+        metadata = (await client.get(SECRETS, **key._asdict()))["metadata"]
+        if DEDICATED_ANNOTATION in metadata.get("annotations", {}):
+            await client.delete(SECRETS, **key._asdict(), uid=metadata["uid"])

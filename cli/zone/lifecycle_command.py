@@ -15,6 +15,7 @@ from cli.backup import dnssec_status
 from cli.record.access import Reader, is_partial
 from cli.record.changes import is_rejected, is_served, wait_for
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
+from cli.record.published import is_generated
 from cli.record.reverse import reverse_zones
 from cli.record.store import (
     get_zone,
@@ -28,10 +29,11 @@ from cli.zone.deletion import Deletion, check_deletion, delete_zone, finish_dele
 from cli.zone.lifecycle import (
     ZoneRequest,
     build_zone,
-    create_zone,
     parse_provider,
 )
 from cli.zone.manifests import Manifest, class_key, zone_ref_key
+from cli.zone.secondary import create_with_key, has_tried_transfer, secondary_status
+from cli.zone.secondary_command import SecondaryFlags, report_transfer
 from cli.zone.setting import DNSSEC
 from cli.zone.settings import apply_settings, check_settings, is_disabling, is_signed, plan_settings
 from cli.zone.settings_command import require_allowed
@@ -64,10 +66,14 @@ def create_command(
         ),
     ] = "",
     dnssec: Annotated[bool, typer.Option("--dnssec", help="Sign the zone.")] = False,
+    catalog: Annotated[
+        bool, typer.Option("--catalog", help="Create a catalog zone, which lists the other zones of its ZoneClass.")
+    ] = False,
     yes: Annotated[
         bool, typer.Option("--yes", "-y", help="Do not ask if a network needs several reverse zones.")
     ] = False,
     *,
+    source: SecondaryFlags,
     flags: WriteFlags,
 ) -> None:
     """Create a zone and wait until it is served.
@@ -78,6 +84,7 @@ def create_command(
         raise typer.BadParameter("cannot be combined with --zone-class", param_hint="--name-server")
     if provider and not zone_class:
         raise typer.BadParameter("requires --zone-class", param_hint="--provider")
+    key_text = source.read_new_key(catalog=catalog, dnssec=dnssec)
     connection = flags.connect()
     names = _offer_reverse_zones(name, flags, ask=not yes and not flags.dry_run)
 
@@ -89,13 +96,15 @@ def create_command(
             provider=parse_provider(provider),
             name_servers=name_server or (),
             dnssec=dnssec,
+            primaries=source.primary or (),
+            catalog=catalog,
         )
         zones = await Reader(client, request.namespace).list_visible(ZONES)
         for zone in zones:
             if (zone["metadata"]["namespace"], zone["spec"]["domainName"]) == (request.namespace, request.domain):
                 await _confirm_existing(client, zone, request, flags)
                 return 0
-        await _create(client, request, {each["spec"]["domainName"] for each in zones}, flags)
+        await _create(client, request, {each["spec"]["domainName"] for each in zones}, flags, key_text)
         return 0
 
     for each in names:
@@ -118,7 +127,13 @@ async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest
     exists = f"zone {request.domain} already exists"
     if request.dnssec:
         raise CommandError(f"{exists}; to change it, run `dns-api dnssec enable {request.domain}`")
-    if request.zone_class or request.name_servers:
+    is_same_kind = (bool(request.primaries), request.catalog) == (
+        "secondary" in zone["spec"],
+        "catalog" in zone["spec"],
+    )
+    if not is_same_kind:
+        raise CommandError(f"{exists} as a {_describe_kind(zone)} zone; see `dns-api zone show {request.domain}`")
+    if request.zone_class or request.name_servers or request.primaries:
         raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`")
     flags.report(exists)
     if flags.wait and not flags.dry_run:
@@ -128,13 +143,24 @@ async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest
     flags.print_manifests([zone])
 
 
-async def _create(client: Client, request: ZoneRequest, other_domains: Container[str], flags: WriteFlags) -> None:
+def _describe_kind(zone: Manifest) -> str:
+    if zone["spec"].get("catalog"):
+        return "catalog"
+    return "secondary" if "secondary" in zone["spec"] else "primary"
+
+
+async def _create(
+    client: Client, request: ZoneRequest, other_domains: Container[str], flags: WriteFlags, key_text: str | None
+) -> None:
     manifests = await build_zone(client, request)
-    zone = await create_zone(client, manifests, dry_run=flags.dry_run)
+    zone = await create_with_key(client, manifests, key_text, dry_run=flags.dry_run)
     verb = "would create" if flags.dry_run else "created"
     new = "the new " if len(manifests) > 1 else ""
     flags.report(f"{verb} Zone {ObjectKey.parse(zone)} with {new}ZoneClass {class_key(zone)}")
-    if flags.wait and not flags.dry_run:
+    if flags.wait and not flags.dry_run and request.primaries:
+        await wait_for_new_zone(client, zone, has_tried_transfer, flags.timeout_s)
+        await report_transfer(client, zone, flags)
+    elif flags.wait and not flags.dry_run:
         zone = await wait_for_new_zone(client, zone, is_signed if request.dnssec else is_served, flags.timeout_s)
         parent = next((each for each in ancestors(request.domain) if each in other_domains), None)
         _report_served(zone, flags, parent)
@@ -157,6 +183,12 @@ async def wait_for_new_zone(
 
 def _report_served(zone: Manifest, flags: WriteFlags, parent: str | None = None) -> None:
     domain, servers = zone["spec"]["domainName"], " ".join(zone["status"].get("nameServers", ()))
+    if zone["spec"].get("catalog"):
+        flags.report(f"catalog {domain} lists the zones of ZoneClass {class_key(zone)}")
+        flags.report(
+            f"let secondaries read it with `dns-api zone set {domain} --allow-transfer ADDRESS --notify ADDRESS`"
+        )
+        return
     flags.report(f"zone {domain} is served by {servers or 'its provider'}")
     if servers and parent:
         flags.report(f"delegate it with `dns-api record set {domain} NS {servers} --zone {parent}`")
@@ -179,7 +211,10 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
         for zone in zones:
             spec, key = zone["spec"], ObjectKey.parse(zone)
             setup = spec["provider"]["name"].partition(".")[0], "-" if is_partial(zone) else class_key(zone).name
-            state = str(counts[key]), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
+            if is_generated(zone):
+                setup = f"{setup[0]} ({_describe_kind(zone)})", setup[1]
+            count = secondary_status(zone).get("recordSets", counts[key])
+            state = str(count), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
             rows.append((spec["domainName"], key.namespace, *setup, *state))
         flags.print_list(zones, [HEADER, *sorted(rows)], "no zones found; create one with `dns-api zone create DOMAIN`")
         for zone in zones:

@@ -286,9 +286,14 @@ Edits = Mapping[str, Sequence[str]]
 """The text that the user entered, by the name of the setting."""
 
 
+def is_up_to_primary(setting: Setting, zone: Manifest) -> bool:
+    """Return whether a zone is a secondary that gets a setting by transfer instead of from its ZoneClass."""
+    return "secondary" in zone["spec"] and setting.is_hosted_only and setting.name not in ("allow-transfer", "notify")
+
+
 def settings_of(zone: Manifest) -> dict[str, Setting]:
     """Return the settings that a Zone's provider has, by name."""
-    return {name: each for name, each in SETTINGS.items() if each.applies_to(zone)}
+    return {name: each for name, each in SETTINGS.items() if each.applies_to(zone) and not is_up_to_primary(each, zone)}
 
 
 def normalize(spec: Manifest) -> Manifest:

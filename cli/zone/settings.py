@@ -27,6 +27,7 @@ from cli.record.changes import (
     wait_for_changes,
 )
 from cli.record.glue import build_glue
+from cli.record.published import is_generated
 from cli.record.store import Owner, Record, find_owner, list_records
 from cli.record.values import InputError
 from cli.verify import list_ready_servers
@@ -39,6 +40,7 @@ from cli.zone.setting import (
     Edits,
     ListMode,
     edit_spec,
+    is_up_to_primary,
     normalize,
     validate_hosted,
 )
@@ -47,7 +49,7 @@ from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import SOA, Transfer
+from zonemodel.hosted_zone import SOA, HostedZoneSpec, Transfer
 from zonemodel.name import Fqdn, ancestors, relative_to
 
 FIELD_MANAGER: Final = "dns-api-zone"
@@ -173,6 +175,10 @@ def _require_supported(zone: Manifest, edits: Edits) -> None:
             subject = f"zone {zone['spec']['domainName']} uses {zone['spec']['provider']['name']}"
             fix = "; change it at that provider" if setting.is_hosted_only else ""
             raise InputError(setting.name, f"{subject}, for which dns-api has no setting {setting.label!r}{fix}")
+        if is_up_to_primary(setting, zone):
+            domain = zone["spec"]["domainName"]
+            fix = f"change the setting {setting.label!r} on its primary, or run `dns-api zone convert {domain}`"
+            raise InputError(setting.name, f"{domain} is a secondary zone; {fix}")
 
 
 async def _plan_class(
@@ -210,6 +216,8 @@ def plan_zone(
     if not effect.is_requested and not zone.get("status", {}).get("nameServers"):
         return effect  # A Zone that is not served, perhaps another tenant's, must not block the change.
     old, new = (head_from_parameters(spec["parameters"], domain) for spec in (old_spec, new_spec))
+    if is_generated(zone):  # Its NS records do not come from the class.
+        return replace(effect, header=None if new.transfer == old.transfer else new)
     for server in set(new.name_servers) - set(old.name_servers):
         _check_name_server(server.name, server.addresses, domain, records)
     changes, notes = _plan_addresses(zone, old, new, records, readdressed if effect.is_requested else frozenset())
@@ -322,9 +330,15 @@ async def _wait_for_header(
         live: list[str] = []
         with suppress(Forbidden):
             live = [each.name for each in await list_ready_servers(client, system_namespace)]
+        if is_generated(zone):
+            published = HostedZoneSpec.model_validate({**snapshot["spec"], "recordSets": ()})
+            header = replace(header, soa=published.soa or header.soa, name_servers=published.name_servers)
         check = partial(check_snapshot, header, live)
         if problems := await wait_for(client, HOSTED_ZONES, [snapshot], check, timeout_s):
             return problems
+
+    if is_generated(zone):
+        return []
 
     def has_name_servers(obj: Manifest | None) -> WaitState:
         reported = set((obj or {}).get("status", {}).get("nameServers", ()))

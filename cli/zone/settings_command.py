@@ -32,6 +32,8 @@ from cli.zone.setting import (
     normalize,
     settings_of,
 )
+from cli.zone.secondary import secondary_status
+from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.settings import (
     SYSTEM_NAMESPACE,
     SettingsPlan,
@@ -65,6 +67,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
             "soa": next((each.values[0] for each in apex if each.type == "SOA"), None),
             **await _read_settings(client, zone),
             "dnssec": dnssec_status(zone) or None,
+            **_describe_source(zone),
         }
         if flags.output is OutputFormat.TABLE:
             typer.echo("\n".join([*_format_summary(summary, zone), *format_delegation(delegation)]))
@@ -75,6 +78,25 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
         return 0
 
     run_with_client(connection, show)
+
+
+def _describe_source(zone: Manifest) -> dict[str, Any]:
+    """Return the entries of the summary that only a secondary zone has, or that differ for it."""
+    if "secondary" not in zone["spec"]:
+        return {}
+    status = secondary_status(zone)
+    secondary = {"primaries": zone["spec"]["secondary"]["primaries"], **status}
+    return {"secondary": secondary, "recordSets": status.get("recordSets", 0)}
+
+
+def _format_source(secondary: dict[str, Any]) -> list[tuple[str, str | None]]:
+    refreshed = secondary.get("lastRefreshTime")
+    return [
+        ("Primaries", " ".join(secondary["primaries"])),
+        ("TSIG key", secondary.get("tsigKey")),
+        ("Last refresh", f"{refreshed} from {secondary.get('primary')}" if refreshed else "never"),
+        ("Expires", secondary.get("expireTime")),
+    ]
 
 
 async def _read_settings(client: Client, zone: Manifest) -> dict[str, Any]:
@@ -101,6 +123,8 @@ def _format_summary(summary: dict[str, Any], zone: Manifest) -> list[str]:
         ("Record sets", f"{summary['recordSets']:,}"),
         ("SOA", summary["soa"]),
     ]
+    if "secondary" in summary:
+        rows += _format_source(summary["secondary"])
     for name, values in summary["settings"].items():
         rows.append((SETTINGS[name].label, " ".join(values) if name != DNSSEC.name or not summary["dnssec"] else ""))
     if dnssec := summary["dnssec"]:
@@ -190,6 +214,7 @@ def set_command(
     yes: YesOption = False,
     system_namespace: SystemNamespaceOption = SYSTEM_NAMESPACE,
     *,
+    source: SecondaryFlags,
     flags: WriteFlags,
 ) -> None:
     """Change the settings of one or more zones, after showing a plan.
@@ -201,6 +226,11 @@ def set_command(
 
     Exit codes: 0 success; 1 the change failed or was not confirmed; 2 usage error.
     """
+    if source.primary or source.tsig_keys:
+        if settings.edits or add or remove:
+            raise typer.BadParameter("cannot be combined with other settings", param_hint="--primary, --tsig-keys")
+        change_source(names, source, flags, force=force)
+        return
     edits, mode = settings.edits, _list_mode(settings.edits, add=add, remove=remove)
     connection = flags.connect()
     plans: list[SettingsPlan] = []

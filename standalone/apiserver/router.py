@@ -15,6 +15,7 @@ from aiohttp import HttpVersion11, web
 from standalone import discovery
 from standalone.apiserver.context import ApiContext
 from standalone.apiserver.handlers import ResourceHandlers, build_error_response
+from standalone.apiserver.name_servers import NameServerAccess
 from standalone.apiserver.request import RequestTarget
 from standalone.apiserver.virtual import VirtualResources
 from standalone.openapi import swagger, v3
@@ -173,6 +174,7 @@ class Router:
         self._handlers = ResourceHandlers(api, virtual_resources)
         api.store.add_listener(self._handlers.on_event)
         self._authenticate = authenticate
+        self._name_servers = NameServerAccess(api.store)
 
     def close(self) -> None:
         """Close all open watches."""
@@ -199,18 +201,31 @@ class Router:
             return build_error_response(internal_error(f"{type(error).__name__}: {error}"))
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
-        self._authenticate(request)
-        await _send_continue(request)
-        if request.path == "/readyz" and (problem := await self._store.find_write_problem()):
-            raise unavailable(f"changes cannot be saved: {problem}")
+        server = self._name_servers.authenticate(request)
+        if server is None:
+            self._authenticate(request)
+            await _send_continue(request)
+            return await self._serve(request, self._find_target(request))
+        with self._name_servers.until_revoked(server, request):
+            target = self._find_target(request)
+            await self._name_servers.authorize(server, request, target)
+            return await self._serve(request, target)
+
+    def _find_target(self, request: web.BaseRequest) -> RequestTarget | None:
+        """Return None if the path is not that of a resource. Raises ApiError 404."""
         path = parse_path(request.rel_url.raw_path)
         resource = None if path is None else self._registry.lookup(path.group, path.version, path.plural)
         if path is None or resource is None:
-            return self._serve_document(request)
+            return None
         _check_path(path, resource)
-        return await self._handlers.dispatch(
-            request, RequestTarget(resource, path.namespace, path.name, path.subresource)
-        )
+        return RequestTarget(resource, path.namespace, path.name, path.subresource)
+
+    async def _serve(self, request: web.BaseRequest, target: RequestTarget | None) -> web.StreamResponse:
+        if target is not None:
+            return await self._handlers.dispatch(request, target)
+        if request.path == "/readyz" and (problem := await self._store.find_write_problem()):
+            raise unavailable(f"changes cannot be saved: {problem}")
+        return self._serve_document(request)
 
     def _serve_document(self, request: web.BaseRequest) -> web.Response:
         document = self._documents.find(request.rel_url.path, request.headers.get("Accept", ""))

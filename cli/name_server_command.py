@@ -1,0 +1,247 @@
+"""`dns-api name-server`: add, list and remove name servers on other machines."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import asdict, dataclass
+from typing import Annotated, Final
+
+import typer
+
+from cli.api.connection import CommandError, Connection, ContextOption, KubeconfigOption, connect, run_with_client
+from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, with_option_groups
+from cli.name_server import NewServer, find_credential, issue_credential, list_name_servers, revoke_credential
+from cli.record.command import wait_error, with_progress
+from cli.record.published import is_generated
+from cli.record.values import parse_name
+from cli.run.server import parse_server_group
+from cli.table import TableWriter
+from cli.verify import SystemNamespaceOption
+from cli.zone.manifests import Manifest, class_key
+from cli.zone.setting import NAME_SERVERS, ListMode
+from cli.zone.settings import SettingsPlan, apply_settings, check_settings, plan_settings, wait_for_settings
+from cli.zone.settings_command import format_plan
+from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
+from controllers.api.server_group import group_in
+from controllers.providers.hosted.parameters import NOTIFY_DESCRIPTION, parse_address_port
+from kube.client import Client
+from kube.objects import ObjectKey
+from server.credential import JOIN_VARIABLE, JoinCode
+from server.registration import NAMESPACE
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from zonemodel.name import validate_host_name
+
+MAX_NAME_CHARS: Final = 200
+"""Leaves room for the prefixes in the names of its Secret and EndpointSlice."""
+
+
+@dataclass(frozen=True, slots=True)
+class ApiFlags:
+    system_namespace: SystemNamespaceOption = NAMESPACE
+    kubeconfig: KubeconfigOption = None
+    context: ContextOption = None
+
+    def connect(self) -> Connection:
+        return connect(self.kubeconfig, self.context)
+
+
+@dataclass(frozen=True, slots=True)
+class RecordFlags:
+    update_zones: Annotated[
+        bool | None,
+        typer.Option("--update-zones/--no-update-zones", help="Change the NS records of the zones. Default: ask."),
+    ] = None
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait for the new NS records.")] = "2m"
+
+    def __post_init__(self) -> None:
+        parse_duration(self.timeout, "--timeout")
+
+
+def register(app: typer.Typer) -> None:
+    commands = typer.Typer(name="name-server", help="Add, list and remove name servers.", no_args_is_help=True)
+    for name, command in (("add", add_command), ("list", list_command), ("remove", remove_command)):
+        commands.command(name)(with_option_groups(command))
+    app.add_typer(commands)
+
+
+def add_command(
+    server: Annotated[
+        str, typer.Argument(metavar="NAME=ADDRESS[,...]", help="Public name and addresses of the new server.")
+    ],
+    api: Annotated[
+        str | None,
+        typer.Option(metavar="HOST[:PORT]", help="Where the new server reaches the API, if that is behind NAT."),
+    ] = None,
+    server_group: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Server group to join. Default: the default group.")
+    ] = None,
+    rotate: Annotated[bool, typer.Option("--rotate", help="Revoke the server's existing credential.")] = False,
+    *,
+    records: RecordFlags,
+    flags: ApiFlags,
+) -> None:
+    """Add a name server on another machine.
+
+    This issues a credential that can only read the published zones, prints the command to run on that machine, and
+    offers to add the server to the NS records.
+
+    Example: `dns-api name-server add ns2.example.com=198.51.100.53`
+    """
+    group = DEFAULT_SERVER_GROUP if server_group is None else parse_server_group(server_group)
+    new, connection = parse_new_server(server, group, api), flags.connect()
+
+    async def issue(client: Client) -> int:
+        code = await issue_credential(client, new, flags.system_namespace, rotate=rotate)
+        typer.echo(f"Run this on {new.name}. It contains the credential, which is not shown again:\n", err=True)
+        typer.echo(format_command(new, code))
+        typer.echo(f"\nTo revoke the credential, run `dns-api name-server remove {new.name}`.", err=True)
+        return 0
+
+    run_with_client(connection, issue)
+    entry = f"{new.name}={','.join(dict.fromkeys(each.host for each in new.addresses))}"
+    _offer_records(_NsEdit(new.name, entry, group, ListMode.ADD), records, flags)
+
+
+def parse_new_server(text: str, group: str, api: str | None) -> NewServer:
+    """Parse NAME=ADDRESS[,...]. Raises typer.BadParameter."""
+    typed, _, addresses = text.partition("=")
+    try:
+        name = parse_name(typed)
+    except CommandError as error:
+        raise typer.BadParameter(str(error)) from error
+    if problem := validate_host_name(name):
+        raise typer.BadParameter(f"the name {typed!r} {problem}")
+    if len(name) > MAX_NAME_CHARS:
+        raise typer.BadParameter(f"the name must have at most {MAX_NAME_CHARS} characters")
+    try:
+        return NewServer(name, tuple(map(parse_address_port, addresses.split(","))), group, api)
+    except ValueError:
+        raise typer.BadParameter(f"must be {name}=ADDRESS, where ADDRESS is {NOTIFY_DESCRIPTION}") from None
+
+
+def format_command(server: NewServer, code: JoinCode) -> str:
+    """Return the shell command that runs a server. The code is in the environment, where `ps` does not show it."""
+    listen = (
+        f"[{each.host}]:{each.port}" if ":" in each.host else f"{each.host}:{each.port}" for each in server.addresses
+    )
+    return f"{JOIN_VARIABLE}={code.encode()} dns-api server " + " ".join(
+        f"--listen {shlex.quote(each)}" for each in listen
+    )
+
+
+def list_command(output: OutputFormatOption = OutputFormat.TABLE, *, flags: ApiFlags) -> None:
+    """List the name servers that are live or have a credential."""
+
+    async def show(client: Client) -> int:
+        servers = await list_name_servers(client, flags.system_namespace)
+        if output is not OutputFormat.TABLE:
+            print_data({"items": [asdict(each) for each in servers]}, output)
+            return 0
+        rows = [("NAME", "GROUP", "ADDRESS", "STATE", "CREDENTIAL")]
+        for each in servers:
+            rows.append(
+                (each.name, each.group or "default", each.address, each.state, "own" if each.credential else "-")
+            )
+        typer.echo("\n".join(TableWriter().format_rows(rows)))
+        return 0
+
+    run_with_client(flags.connect(), show)
+
+
+def remove_command(
+    name: Annotated[str, typer.Argument(metavar="NAME", help="Name of the server.")],
+    *,
+    records: RecordFlags,
+    flags: ApiFlags,
+) -> None:
+    """Revoke a name server's credential, and offer to remove it from the NS records.
+
+    The server keeps answering from its cache until you stop it.
+    """
+    edits: list[_NsEdit] = []
+
+    async def revoke(client: Client) -> int:
+        server = await find_credential(client, parse_name(name), flags.system_namespace)
+        await revoke_credential(client, server, flags.system_namespace)
+        typer.echo(f"Revoked the credential of {server.name}. It serves its last data until you stop it.", err=True)
+        edits.append(_NsEdit(server.name, server.name, server.group, ListMode.REMOVE))
+        return 0
+
+    run_with_client(flags.connect(), revoke)
+    _offer_records(edits[0], records, flags)
+
+
+@dataclass(frozen=True, slots=True)
+class _NsEdit:
+    """The addition or removal of one server. `entry` is the value for `zone set --name-server`."""
+
+    name: str
+    entry: str
+    group: str
+    mode: ListMode
+
+
+def _offer_records(edit: _NsEdit, records: RecordFlags, flags: ApiFlags) -> None:
+    """Show the change to the NS records of the group's zones, and make it if the user agrees."""
+    plans: list[SettingsPlan] = []
+
+    async def prepare(client: Client) -> int:
+        plans.extend(await _plan_records(client, edit))
+        for line in (line for plan in plans for line in format_plan(plan)):
+            typer.echo(line, err=True)
+        return 0
+
+    async def write(client: Client) -> int:
+        timeout_s = parse_duration(records.timeout, "--timeout")
+        for applied in [await apply_settings(client, plan) for plan in plans]:
+            if problems := await with_progress(wait_for_settings(client, applied, timeout_s, flags.system_namespace)):
+                raise wait_error(problems)
+        typer.echo("The NS records are served. Update them at your registrar too; see `dns-api zone show`.", err=True)
+        return 0
+
+    if records.update_zones is not False:
+        run_with_client(flags.connect(), prepare)
+    if plans and (records.update_zones or _ask(edit)):
+        run_with_client(flags.connect(), write)
+    elif plans or records.update_zones is False:
+        option = "--add" if edit.mode is ListMode.ADD else "--remove"
+        later = f"dns-api zone set ZONE... {option} --name-server {edit.entry}"
+        typer.echo(f"The NS records are unchanged. To change them later, run `{later}`.", err=True)
+
+
+def _ask(edit: _NsEdit) -> bool:
+    hint = " Answer after the server has started." if edit.mode is ListMode.ADD else ""
+    try:
+        return typer.confirm(f"Change the NS records?{hint}", err=True)
+    except typer.Abort:
+        typer.echo(err=True)
+        return False
+
+
+async def _plan_records(client: Client, edit: _NsEdit) -> list[SettingsPlan]:
+    """Plan one ZoneClass at a time, so that a class that cannot be changed does not hold up the others."""
+    zones = (await client.list(ZONES)).items
+    plans = []
+    for zone_class in (await client.list(ZONE_CLASSES)).items:
+        key = ObjectKey.parse(zone_class)
+        members = [each for each in zones if class_key(each) == key and not is_generated(each)]
+        if not members or not _is_affected(zone_class, edit):
+            continue
+        try:
+            (plan,) = await plan_settings(client, members, {NAME_SERVERS.name: [edit.entry]}, edit.mode)
+            if plan.owner is not None:
+                raise CommandError(f"it is managed by {plan.owner.name}; {plan.owner.hint}")
+            await check_settings(client, plan)
+        except CommandError as error:
+            typer.echo(f"warning: skipped ZoneClass {key}: {error}", err=True)
+            continue
+        if not plan.is_empty:
+            plans.append(plan)
+    return plans
+
+
+def _is_affected(zone_class: Manifest, edit: _NsEdit) -> bool:
+    parameters = zone_class["spec"].get("parameters") or {}
+    if zone_class["spec"]["provider"]["name"] != HOSTED_ZONES.group or group_in(parameters) != edit.group:
+        return False
+    return edit.mode is ListMode.ADD or any(each["name"] == edit.name for each in parameters.get("nameServers", ()))

@@ -1,0 +1,123 @@
+"""`dns-api zone convert`, and the parts of `zone create` for secondary and catalog zones."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from cli.api.connection import CommandError, run_with_client
+from cli.record.changes import wait_for
+from cli.record.command import ForceOption, WriteFlags, with_progress
+from cli.record.store import find_owner, get_zone
+from cli.zone.arguments import ZoneArgument
+from cli.zone.manifests import Manifest
+from cli.zone.secondary import is_transferred, secondary_status, set_primaries
+from controllers.api.group import ZONES
+from kube.client import Client
+from kube.objects import ObjectKey
+from kube.text import pluralize
+
+
+@dataclass(frozen=True, slots=True)
+class SecondaryFlags:
+    primary: Annotated[
+        list[str] | None,
+        typer.Option(metavar="ADDRESS[:PORT]", help="Be a secondary: transfer the zone from this server. Repeatable."),
+    ] = None
+    tsig_keys: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="File with the TSIG key that the primary requires.")
+    ] = None
+
+    def read_new_key(self, *, catalog: bool, dnssec: bool) -> str | None:
+        """Check the flags of `zone create` against each other, and return the key. Raises typer.BadParameter."""
+        if self.tsig_keys and not self.primary:
+            raise typer.BadParameter("requires --primary", param_hint="--tsig-keys")
+        if self.primary and catalog:
+            raise typer.BadParameter("cannot be combined with --primary", param_hint="--catalog")
+        if dnssec and (self.primary or catalog):
+            raise typer.BadParameter("only a primary zone can be signed here", param_hint="--dnssec")
+        return self.read_key()
+
+    def read_key(self) -> str | None:
+        return None if self.tsig_keys is None else self.tsig_keys.read_text(encoding="utf-8", errors="replace")
+
+
+async def report_transfer(client: Client, zone: Manifest, flags: WriteFlags) -> None:
+    """Wait until a secondary zone is served, and say what is served. Raises CommandError if the transfer fails."""
+    domain = zone["spec"]["domainName"]
+    if problems := await with_progress(wait_for(client, ZONES, [zone], is_transferred, flags.timeout_s)):
+        fix = f"it is retried; to change the primary or the key, run `dns-api zone set {domain} --primary ADDRESS`"
+        raise CommandError("\n  ".join([f"zone {domain} is saved, but the transfer has not succeeded", *problems, fix]))
+    status = secondary_status(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
+    content = pluralize(status["recordSets"], "record set")
+    flags.report(f"zone {domain} is served as a secondary of {status['primary']}: serial {status['serial']}, {content}")
+
+
+def change_source(names: Sequence[str], source: SecondaryFlags, flags: WriteFlags, *, force: bool) -> None:
+    """Carry out `zone set --primary` and `--tsig-keys`. No answer changes until a transfer succeeds, so it does not ask."""
+    connection, key_text = flags.connect(), source.read_key()
+
+    async def change(client: Client) -> int:
+        zones = [await get_zone(client, each, connection.namespace) for each in names]
+        for zone in zones:
+            flags.require_namespace(zone, f"zone {zone['spec']['domainName']}")
+            if owner := find_owner(zone):
+                owner.require_editable(f"zone {zone['spec']['domainName']}", force or flags.dry_run)
+            await set_primaries(client, zone, source.primary or (), key_text, dry_run=True)
+        changed = [
+            await set_primaries(client, each, source.primary or (), key_text, dry_run=flags.dry_run) for each in zones
+        ]
+        for zone in changed:
+            verb = "would be" if flags.dry_run else "is"
+            primaries = ", ".join(zone["spec"]["secondary"]["primaries"])
+            flags.report(f"zone {zone['spec']['domainName']} {verb} transferred from {primaries}")
+            if flags.wait and not flags.dry_run:
+                await report_transfer(client, zone, flags)
+        flags.print_manifests(changed)
+        return 0
+
+    run_with_client(connection, change)
+
+
+def convert_command(
+    name: ZoneArgument,
+    accept_losses: Annotated[
+        bool, typer.Option("--accept-losses", help="Convert even if some records or the signatures cannot be kept.")
+    ] = False,
+    force: ForceOption = False,
+    *,
+    flags: WriteFlags,
+) -> None:
+    """Turn a secondary zone into a primary zone, without a gap.
+
+    The transferred records become RecordSets. The primary does not have to be reachable.
+    """
+    from cli.zone.conversion import convert_zone, plan_conversion  # The importer is slow to import.
+
+    if not flags.wait:
+        raise typer.BadParameter("a conversion has steps that wait for each other", param_hint="--no-wait")
+    connection = flags.connect()
+
+    async def convert(client: Client) -> int:
+        zone = await get_zone(client, name, connection.namespace)
+        domain = zone["spec"]["domainName"]
+        flags.require_namespace(zone, f"zone {domain}")
+        plan = await plan_conversion(client, zone, force=force or flags.dry_run)
+        for line in (*plan.lines, *(f"lost: {each}" for each in plan.losses)):
+            flags.report(line)
+        if plan.losses and not accept_losses and not flags.dry_run:
+            raise CommandError("nothing was changed; to convert the zone anyway, add --accept-losses")
+        if not flags.dry_run:
+            await convert_zone(client, plan, flags.timeout_s)
+        verb = "would convert" if flags.dry_run else "converted"
+        flags.report(f"{verb} {domain} to a primary zone with {pluralize(len(plan.changes), 'record set')}")
+        if not flags.dry_run:
+            flags.report(f"to change its name servers, run `dns-api zone set {domain} --name-server NAME`")
+        flags.print_manifests([each.record.manifest for each in plan.changes])
+        return 0
+
+    run_with_client(connection, convert)

@@ -1,0 +1,183 @@
+"""A secondary of BIND is created, followed, restarted and converted with the CLI. Knot and BIND follow a catalog."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import dns.rcode
+import pytest
+
+from controllers.api.group import SECRETS, ZONES
+from kube.config import connect
+from tests.product.conftest import new_harness
+from tests.product.harness import Harness
+from tests.product.product import Product
+from tests.product.test_restore import run_cli
+from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Bind, Daemon, Knot, Role, run_daemon
+from tests.server.transfer.zone import fetch, serial, wait_for_serial
+from tools.ports import free_port
+
+Dns = Callable[..., Awaitable[str]]
+
+
+def zone_text(domain: str, number: int, extra: str = "", timers: str = "3600 600 86400") -> str:
+    return f"""$ORIGIN {domain}.
+$TTL 300
+@ SOA ns1 admin {number} {timers} 60
+@ 900 NS ns1
+@ 900 NS ns2.example.net.
+@ MX 10 mail
+ns1 A 192.0.2.53
+www A 192.0.2.{number}
+*.apps CNAME www
+svc HTTPS 1 . ipv4hint=192.0.2.9
+{extra}
+"""
+
+
+def command_line(product: Product, namespace: str) -> Dns:
+    async def run(*args: str | Path, exit_code: int = 0) -> str:
+        result = await run_cli(product, *args, "-n", namespace)
+        assert result.code == exit_code, result.stdout + result.stderr
+        return result.stdout + result.stderr
+
+    return run
+
+
+async def test_secondary_follows_bind_and_is_converted_without_a_gap(
+    product: Product, harness: Harness, tmp_path: Path
+) -> None:
+    dns_api, domain, port = command_line(product, harness.namespace), harness.domain, product.dns.port
+    key, wrong_key = tmp_path / "key", tmp_path / "wrong"
+    key.write_text(KEY_LINE)
+    wrong_key.write_text(f"hmac-sha256:{KEY_NAME}:d3Jvbmcgc2VjcmV0IG9mIHRoZSB0ZXN0")
+    bulk = "".join(f"host{number} TXT {'x' * 200}\n" for number in range(400))  # Several messages and pages.
+
+    async with run_daemon("bind", tmp_path / "bind", Role(domain, secondary=port), zone_text(domain, 1, bulk)) as bind:
+        await wait_for_serial(bind.port, domain, 1)
+        create = ("zone", "create", domain, "--primary", f"{HOST}:{bind.port}", "--name-server", "ns.example.net")
+        assert "BADSIG" in await dns_api(*create, "--tsig-keys", wrong_key, exit_code=1)
+        assert "ProviderAccessDenied" in await dns_api("zone", "list")
+        assert harness.rcode("www", "A") == "REFUSED"
+        assert "serial 1" in await dns_api("zone", "set", domain, "--tsig-keys", key, "--yes")
+        await dns_api("zone", "set", domain, "--allow-transfer", HOST, "--yes")
+        assert await fetch(port, domain, signed=False) == await fetch(bind.port, domain)
+        assert KEY_NAME in await dns_api("zone", "show", domain)
+        assert "host399" in await dns_api("zone", "export", domain)
+        assert "192.0.2.1" in await dns_api("record", "list", "--zone", domain)
+        assert "secondary zone" in await dns_api("record", "add", f"new.{domain}", "A", "192.0.2.7", exit_code=1)
+        assert "secondary zone" in await dns_api("key", "create", "router", "--zone", domain, exit_code=1)
+        assert "secondary zone" in await dns_api("dnssec", "enable", domain, exit_code=1)
+
+        bind.zone_file.write_text(zone_text(domain, 2))
+        bind.reload()  # The refresh interval is an hour, so only the signed NOTIFY can cause the transfer.
+        await wait_for_serial(port, domain, 2)
+        expected = await fetch(bind.port, domain)
+        assert await fetch(port, domain, signed=False) == expected
+
+    conversion = asyncio.create_task(dns_api("zone", "convert", domain))
+    while not conversion.done():
+        assert await asyncio.to_thread(harness.answer, "a.apps", "A")
+        await asyncio.wait([conversion], timeout=0.01)
+    assert "converted" in await conversion
+    converted = await fetch(port, domain, signed=False)
+    assert [each for each in converted if each[2] != "SOA"] == [each for each in expected if each[2] != "SOA"]
+    assert (await serial(port, domain) or 0) > 2
+    await dns_api("record", "add", f"new.{domain}", "A", "192.0.2.7")
+    assert await harness.names(SECRETS) == []
+
+
+@pytest.mark.slow
+async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_product: Product, tmp_path: Path) -> None:
+    async with connect(own_product.kubeconfig) as client:
+        harness = await new_harness(own_product, client)
+        dns_api, domain, port = command_line(own_product, harness.namespace), harness.domain, own_product.dns.port
+        odd = "Office\\032Printer._ipp._tcp TXT a\nold KEY 256 3 8 AQID\n"
+        (key := tmp_path / "key").write_text(KEY_LINE)
+        async with run_daemon(
+            "knot", tmp_path / "knot", Role(domain, secondary=port), zone_text(domain, 1, odd)
+        ) as knot:
+            await wait_for_serial(knot.port, domain, 1)
+            await dns_api("zone", "create", domain, "--primary", f"{HOST}:{knot.port}", "--tsig-keys", key)
+            assert harness.answer("office\\032printer._ipp._tcp", "TXT")
+            assert harness.answer("old", "KEY")
+            assert (await run_cli(own_product, "backup", tmp_path / "backup")).code == 0
+            await dns_api("zone", "delete", domain)
+            assert await harness.names(SECRETS) == []
+            assert (await run_cli(own_product, "restore", tmp_path / "backup")).code == 0
+            await harness.until_programmed(ZONES, domain)
+            knot.zone_file.write_text(zone_text(domain, 2, odd, timers="1 1 1"))
+            knot.reload()
+            await wait_for_serial(port, domain, 2)
+
+        await asyncio.to_thread(own_product.stop)
+        await asyncio.to_thread(own_product.start)
+        await harness.until_exists(ZONES, domain, lambda zone: "SERVFAIL" in str(zone["status"]))
+        await wait_until_gone(port, domain)
+        assert harness.rcode("www", "A") == "SERVFAIL"
+        assert (
+            "The copy expired"
+            in (await run_cli(own_product, "describe", "zone", domain, "-n", harness.namespace)).stdout
+        )
+
+        assert "printer" in await dns_api("zone", "convert", domain, exit_code=1)
+        await dns_api("zone", "convert", domain, "--accept-losses")
+        assert harness.answer("www", "A")
+
+
+async def wait_until_gone(port: int, domain: str) -> None:
+    await wait_for_serial(port, domain, None)  # type: ignore[arg-type]  # None means that there is no answer.
+
+
+class CatalogKnot(Knot):
+    def configuration(self) -> str:
+        member = "template:\n  - id: member\n    master: peer\n    acl: notice\n    zonefile-sync: -1\n"
+        text = super().configuration().replace("template:\n", member).replace(f"    key: {KEY_NAME}\nacl:", "acl:")
+        return f"{text}    catalog-role: interpret\n    catalog-template: member\n"
+
+
+class CatalogBind(Bind):
+    def configuration(self) -> str:
+        primaries = f"default-primaries {{ {HOST} port {self.role.primary}; }}"
+        catalog = f'catalog-zones {{ zone "{self.role.zone}" {primaries} in-memory yes min-update-interval 0; }};'
+        text = super().configuration().replace(f' key "{KEY_NAME}";', ";")
+        return text.replace("recursion no;", f"recursion no;\n    {catalog}")
+
+
+async def test_knot_and_bind_follow_the_catalog(product: Product, harness: Harness, tmp_path: Path) -> None:
+    dns_api, catalog = command_line(product, harness.namespace), f"{harness.namespace}.invalid"
+    first, second, outsider = (f"{name}-{harness.domain}" for name in ("first", "second", "outsider"))
+    role = Role(catalog, primary=product.dns.port)
+    daemons: list[Daemon] = [kind(tmp_path / kind.__name__, role, free_port()) for kind in (CatalogKnot, CatalogBind)]
+
+    await dns_api("zone", "create", catalog, "--catalog", "--name-server", "ns.example.net")
+    notify = [argument for each in daemons for argument in ("--notify", f"{HOST}:{each.port}")]
+    await dns_api("zone", "set", catalog, "--allow-transfer", HOST, *notify, "--yes")
+    await dns_api("zone", "create", first, "--zone-class", catalog)
+    await dns_api("zone", "create", outsider, "--name-server", "ns.example.net")
+
+    async def wait_until_followed(domain: str) -> None:
+        expected = await serial(product.dns.port, domain)
+        assert expected is not None
+        for daemon in daemons:
+            await wait_for_serial(daemon.port, domain, expected)
+
+    try:
+        for daemon in daemons:
+            daemon.start()
+        await wait_until_followed(first)
+        await dns_api("zone", "create", second, "--zone-class", catalog)
+        await wait_until_followed(second)
+        await dns_api("zone", "delete", first)
+        for daemon in daemons:
+            await wait_until_gone(daemon.port, first)
+        await dns_api("record", "add", f"www.{second}", "A", "192.0.2.1")
+        await wait_until_followed(second)
+    finally:
+        for daemon in daemons:
+            await asyncio.to_thread(daemon.stop)
+    assert sum(each[2] == "PTR" for each in await fetch(product.dns.port, catalog, signed=False)) == 1
+    assert "catalog zone" in await dns_api("record", "add", f"a.{catalog}", "A", "192.0.2.1", exit_code=1)
+    assert product.dns.query(outsider, "SOA").rcode() == dns.rcode.NOERROR
