@@ -46,6 +46,9 @@ nav:
     - guides/name-server.md
   - Providers:
     - guides/hosted.md
+    - guides/second-server.md
+    - guides/secondary-zones.md
+    - guides/catalog-zones.md
     - guides/dnssec.md
     - guides/routing.md
     - guides/route53.md

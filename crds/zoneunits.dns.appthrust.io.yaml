@@ -139,6 +139,37 @@ spec:
                       name:
                         type: string
                         description: Name of the object.
+                  secondary:
+                    type: object
+                    description: Source of a secondary zone.
+                    required:
+                    - primaries
+                    properties:
+                      primaries:
+                        type: array
+                        description: IP addresses, with an optional port, that are tried in order. The ZoneClass must allow
+                          them.
+                        x-kubernetes-list-type: atomic
+                        items:
+                          type: string
+                      tsigSecretRef:
+                        type: object
+                        description: TSIG key that signs the requests to the primaries (RFC 8945).
+                        required:
+                        - name
+                        properties:
+                          name:
+                            type: string
+                            description: Name of the Secret, in the Zone's namespace.
+                          revision:
+                            type: string
+                            description: Any text. The Secret is read for each refresh, and changing this starts one at once.
+                      forceConversion:
+                        type: boolean
+                        description: Stop transferring and publish the RecordSets, even if that drops transferred records.
+                  catalog:
+                    type: boolean
+                    description: Whether this is the catalog zone of its ZoneClass.
               part:
                 type: integer
                 description: Part number. Large zones are split into parts; part 0 is the primary.

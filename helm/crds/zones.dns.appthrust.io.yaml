@@ -300,6 +300,34 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+              secondary:
+                type: object
+                description: Serves a copy of the zone from another name server instead of RecordSets. It cannot be added
+                  later. Removing it converts the zone, as soon as every transferred record set has a RecordSet.
+                properties:
+                  primaries:
+                    type: array
+                    description: IP addresses, with an optional port, that are tried in order. The ZoneClass must allow them.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: string
+                  tsigSecretRef:
+                    type: object
+                    description: TSIG key that signs the requests to the primaries (RFC 8945).
+                    properties:
+                      name:
+                        type: string
+                        description: Name of the Secret, in the Zone's namespace.
+                      revision:
+                        type: string
+                        description: Any text. The Secret is read for each refresh, and changing this starts one at once.
+                  forceConversion:
+                    type: boolean
+                    description: Stop transferring and publish the RecordSets, even if that drops transferred records.
+              catalog:
+                type: boolean
+                description: Makes this a catalog zone (RFC 9432), which lists the other zones of its ZoneClass instead of
+                  RecordSets. It must be in the namespace of the ZoneClass. Immutable.
             x-kubernetes-validations:
             - rule: has(self.domainName) == has(oldSelf.domainName)
               message: domainName is immutable; to change it, create a new object and delete this one

@@ -53,6 +53,15 @@ def test_permissions_match_golden_files(case: str) -> None:
     assert text == golden.read_text(encoding="utf-8")
 
 
+def test_manager_reads_only_the_listed_tsig_secrets() -> None:
+    hosted, value = only_providers("hosted"), "providers.hosted.tsigSecrets"
+    added = permissions("dns-api-manager", *hosted, f"{value}.a={{key}}", f"{value}.b={{*}}")
+    assert added - permissions("dns-api-manager", *hosted) == {
+        Permission("", "secrets", "get", "a", "key"),
+        Permission("", "secrets", "get", "b"),
+    }
+
+
 @pytest.mark.parametrize("namespace", [None, "zones"])
 def test_name_server_can_only_read_hosted_zones_and_patch_their_status(namespace: str | None) -> None:
     setting = f"providers.hosted.server.watchNamespace={namespace or ''}"

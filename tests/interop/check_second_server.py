@@ -95,7 +95,9 @@ def test_second_server_answers_after_a_power_cut_and_reads_no_secret(tmp_path: P
                 assert first.dig(SECOND, "example.test NS") == ["ns1.example.test.", "ns2.example.test."]
                 assert "NotConnected" not in first.run(f"{DNS_API} name-server list").stdout
                 cache = tmp_path / "second/.local/state/dns-api"
-                poll_until(lambda: any(b"192.0.2.1" in each.read_bytes() for each in cache.rglob("*.page")), "the cache")
+                poll_until(
+                    lambda: any(b"192.0.2.1" in each.read_bytes() for each in cache.rglob("*.page")), "the cache"
+                )
 
             code = JoinCode.decode(printed.split()[0].removeprefix(f"{JOIN_VARIABLE}="))
             kubectl = f"kubectl --server {code.url} --insecure-skip-tls-verify --token {code.token} get --raw"

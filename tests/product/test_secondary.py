@@ -94,7 +94,7 @@ async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_produc
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
         dns_api, domain, port = command_line(own_product, harness.namespace), harness.domain, own_product.dns.port
-        odd = "Office\\032Printer._ipp._tcp TXT a\nold KEY 256 3 8 AQID\n"
+        odd = f"Office\\032Printer._ipp._tcp TXT a\n@ ZONEMD 1 1 1 {'00' * 48}\n"
         (key := tmp_path / "key").write_text(KEY_LINE)
         async with run_daemon(
             "knot", tmp_path / "knot", Role(domain, secondary=port), zone_text(domain, 1, odd)
@@ -102,7 +102,7 @@ async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_produc
             await wait_for_serial(knot.port, domain, 1)
             await dns_api("zone", "create", domain, "--primary", f"{HOST}:{knot.port}", "--tsig-keys", key)
             assert harness.answer("office\\032printer._ipp._tcp", "TXT")
-            assert harness.answer("old", "KEY")
+            assert harness.answer("@", "ZONEMD")
             assert (await run_cli(own_product, "backup", tmp_path / "backup")).code == 0
             await dns_api("zone", "delete", domain)
             assert await harness.names(SECRETS) == []

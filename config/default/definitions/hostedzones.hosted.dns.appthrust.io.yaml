@@ -166,6 +166,20 @@ spec:
                     x-kubernetes-list-type: set
                     items:
                       type: string
+              secondary:
+                type: object
+                description: Set for a secondary zone, whose serial is the primary's. It is not part of the digest.
+                properties:
+                  primaries:
+                    type: array
+                    description: IP addresses whose NOTIFY messages are accepted.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      type: string
+                  expired:
+                    type: boolean
+                    description: Whether the copy has expired. Queries are then answered with SERVFAIL.
+                    default: false
               digest:
                 type: string
                 description: Digest of the zone's content and settings, excluding the serial.
@@ -597,7 +611,7 @@ spec:
                       maximum: 2147483647
                     wire:
                       type: array
-                      description: Generated DNSSEC records as base64 RDATA, instead of a body.
+                      description: Generated DNSSEC records, or transferred records, as base64 RDATA instead of a body.
                       x-kubernetes-list-type: atomic
                       items:
                         type: string
@@ -1059,7 +1073,7 @@ spec:
                           maximum: 2147483647
                         wire:
                           type: array
-                          description: Generated DNSSEC records as base64 RDATA, instead of a body.
+                          description: Generated DNSSEC records, or transferred records, as base64 RDATA instead of a body.
                           x-kubernetes-list-type: atomic
                           items:
                             type: string
@@ -1136,6 +1150,10 @@ spec:
                       type: string
                       description: Why a snapshot was rejected; empty otherwise.
                       maxLength: 2048
+                    notifications:
+                      type: integer
+                      description: Increases when a primary sends a NOTIFY, which makes the manager refresh the zone.
+                      minimum: 0
                     lastTransitionTime:
                       type: string
                       format: date-time

@@ -494,6 +494,9 @@ spec:
                           description: Whether the provider serves one Zone per domain and switches to the next without a
                             gap. If true, a ZoneUnit keeps the records that the next Zone also declares until the ZoneUnit
                             is deleted.
+                        zoneTransfers:
+                          type: boolean
+                          description: Whether a Zone can set spec.secondary or spec.catalog.
                         disableValidations:
                           type: array
                           description: Core validations that the provider disables.

@@ -35,8 +35,8 @@ from controllers.core.providercontract.field import (
     validate_immutable,
     validate_reference,
 )
-from controllers.core.webhook.zone_sources import validate_sources
 from controllers.core.webhook.secondary import validate_zone_kind
+from controllers.core.webhook.zone_sources import validate_sources
 from zonemodel.field import (
     Field,
     FieldError,

@@ -126,6 +126,15 @@ spec:
                       type: string
                       description: An IP address with an optional port (default 53).
                       pattern: ^(([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)|[0-9.]+:[0-9]{1,5}|\[[0-9A-Fa-f:.]+\]:[0-9]{1,5})$
+              allowedPrimaries:
+                type: array
+                description: Addresses or prefixes from which secondary zones may be transferred. By default, there are none.
+                maxItems: 256
+                x-kubernetes-list-type: set
+                items:
+                  type: string
+                  description: An address, or a prefix without host bits.
+                  pattern: ^([0-9]{1,3}([.][0-9]{1,3}){3}|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)(/[0-9.]{1,15})?$
               resolvers:
                 type: array
                 description: Resolvers for alias targets and parent zones, tried in order. Defaults to the manager's system
@@ -303,6 +312,31 @@ spec:
                   secret:
                     type: string
                     description: Namespace and name of the Secret that holds the keys.
+              secondary:
+                type: object
+                description: Transfer state. Absent unless this is a secondary zone.
+                properties:
+                  serial:
+                    type: integer
+                    description: SOA serial of the copy. Absent until the first transfer.
+                  recordSets:
+                    type: integer
+                    description: Number of record sets in the copy.
+                  primary:
+                    type: string
+                    description: Primary that answered the last successful refresh.
+                  tsigKey:
+                    type: string
+                    description: Name of the TSIG key that signed that refresh.
+                  lastRefreshTime:
+                    type: string
+                    description: Time of that refresh (RFC 3339).
+                  expireTime:
+                    type: string
+                    description: Time at which the copy stops being served unless it is refreshed (RFC 3339).
+                  error:
+                    type: string
+                    description: Why the latest refresh failed. Absent if it succeeded.
     recordSet:
       validationRules:
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || (self.spec.type in [''A'', ''AAAA''] && !(has(self.spec.a)
@@ -505,6 +539,7 @@ spec:
     zoneUnit:
       atomicReplacement: true
       zoneReplacement: true
+      zoneTransfers: true
     recordWithdrawal:
       schemas:
         statusProviderData:

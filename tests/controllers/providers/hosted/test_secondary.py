@@ -72,7 +72,7 @@ def build(*lines: str, first: str = soa()) -> ZoneCopy:
 
 
 def test_copy_keeps_any_name_and_type_and_drops_foreign_names() -> None:
-    odd = (r"A\032b\.c 60 TXT x", "old 60 KEY 256 3 8 AQID", r"empty 60 TYPE65280 \# 0")
+    odd = (r"A\032b\.c 60 TXT x", f"sum 60 ZONEMD 1 1 1 {'00' * 48}", r"empty 60 TYPE65280 \# 0")
     copy = build(NS, WWW, "WWW 30 A 192.0.2.2", "www 90 A 192.0.2.1", "evil.net. 60 A 192.0.2.6", "sub 5 NS a.", *odd)
     assert (copy.soa.rname, copy.soa.ns_ttl) == (r"john\.doe.example.net", 900)
     assert [each.name for each in copy.name_servers] == ["old.example.net"]
@@ -81,7 +81,7 @@ def test_copy_keeps_any_name_and_type_and_drops_foreign_names() -> None:
         (b"www", 1, 30, 2),
         (b"sub", 2, 5, 1),
         (b"a b.c", 16, 60, 1),
-        (b"old", 25, 60, 1),
+        (b"sum", 63, 60, 1),
         (b"empty", 65280, 60, 1),
     }
 
