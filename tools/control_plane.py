@@ -33,7 +33,7 @@ from tools.process import ManagedProcess
 START_TIMEOUT_S: Final = 90.0
 REQUEST_TIMEOUT_S: Final = 20.0
 HOST: Final = "127.0.0.1"
-CONTROLLERS: Final = "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller"
+CONTROLLERS: Final = "namespace-controller,garbage-collector-controller,clusterrole-aggregation-controller,serviceaccount-token-controller"
 PROXY: Final = "front-proxy-client"
 ACCOUNTS: Final = "system:serviceaccounts:dns-api-system"
 AUDIT_POLICY: Final = {
@@ -190,7 +190,7 @@ class ControlPlane:
         ]
 
     def _controller_args(self) -> Sequence[str]:
-        return [f"--controllers={CONTROLLERS}"]
+        return [f"--controllers={CONTROLLERS}", f"--service-account-private-key-file={self.folder}/service-account.key"]
 
     def _network_args(self) -> Sequence[str]:
         """Return the API server flags that depend on whether the cluster runs pods."""

@@ -425,6 +425,7 @@ def server_command(
     configure_logging(log_format=log_format, level=log_level)
     if no_cache and cache_dir is not None:
         raise typer.BadParameter("cannot be combined with --cache-dir", param_hint="--no-cache")
+    api_url: str | None
     if join is not None:
         code = _parse_join_code(join, {"--kubeconfig": kubeconfig, "--name": name, "--server-group": server_group})
         config, api_url = _join(options.build_config(code.name), code, register=registration), code.url

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from pathlib import Path
 
 import dns.rcode
@@ -19,7 +19,7 @@ from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Bind, Daemon,
 from tests.server.transfer.zone import fetch, serial, wait_for_serial
 from tools.ports import free_port
 
-Dns = Callable[..., Awaitable[str]]
+Dns = Callable[..., Coroutine[None, None, str]]
 
 
 def zone_text(domain: str, number: int, extra: str = "", timers: str = "3600 600 86400") -> str:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final
 
 from controllers.core.providercontract.contract import Contract
 from controllers.core.providercontract.field import require_object_name
-from controllers.probe.address import Address, parse_server
 from zonemodel.field import Field, FieldError, FieldErrorType, require_list, validate_unique
 
 MAX_PRIMARIES: Final = 8
 EXPECTED_PRIMARY: Final = "an IP address with an optional port, such as 192.0.2.1, 192.0.2.1:5300 or [2001:db8::1]:5300"
+_DNS_PORT: Final = 53
+_WITH_PORT: Final = re.compile(r"(?:\[(?P<v6>[^\]]+)\]|(?P<v4>[0-9.]+)):(?P<port>[0-9]{1,5})")
 
 
 def validate_zone_kind(spec: Field, old_spec: Field | None, contract: Contract | None) -> Iterator[FieldError]:
@@ -49,9 +52,15 @@ def _validate_primaries(primaries: Field) -> Iterator[FieldError]:
     yield from validate_unique(items, _parse_primary, "address")
 
 
-def _parse_primary(item: Field) -> Address | None:
+def _parse_primary(item: Field) -> tuple[object, int] | None:
+    """Return the address and port. A host name is invalid, because it could resolve to an address that is not allowed."""
+    text = item.text or ""
+    match = _WITH_PORT.fullmatch(text)
     try:
-        server = parse_server(item.text or "")
+        if match is None:
+            address, port = ip_address(text), _DNS_PORT
+        else:
+            address, port = IPv6Address(match["v6"]) if match["v6"] else IPv4Address(match["v4"]), int(match["port"])
     except ValueError:
         return None
-    return server if isinstance(server, Address) else None  # A name could resolve to an address that is not allowed.
+    return (address, port) if 1 <= port <= 65535 and "%" not in text else None

@@ -20,7 +20,7 @@ from controllers.manifests import manifests
 from controllers.probe.address import Address
 from kube.client import Client
 from kube.errors import Forbidden, KubeError
-from kube.objects import has_condition
+from kube.objects import ObjectKey, has_condition
 from server.credential import JoinCode, secret_key
 from server.registration import NAMESPACE, RENEWED_AT, build_endpoint_slice, registration_name
 from standalone.apiserver.name_servers import ServerIdentity, is_own_registration
@@ -67,7 +67,7 @@ async def status_of(code: JoinCode) -> int:
 
 async def test_credential_allows_only_what_a_name_server_does(admin: Client) -> None:
     code = JoinCode.decode((await issue_credential(admin, SERVER, NAMESPACE)).encode())
-    public, private = ({"namespace": "default", "name": name} for name in ("public", "private"))
+    public, private = (ObjectKey("default", name)._asdict() for name in ("public", "private"))
     async with Client(code.client_config()) as client:
         listed = await client.list(HOSTED_ZONES, label_selector=group_selector(""))
         assert [each["metadata"]["name"] for each in listed.items] == ["public"]
@@ -136,7 +136,7 @@ def test_registration_must_be_the_servers_own() -> None:
     two_endpoints = registration()
     two_endpoints["endpoints"] *= 2
     assert is_own_registration(server, orjson.dumps(registration()))
-    for other in (registration(group="inside"), registration(server="other"), two_endpoints, {}, [], 1):
+    for other in (registration(group="inside"), registration(server="other"), two_endpoints, {"a": 1}, [1], 1):
         assert not is_own_registration(server, orjson.dumps(other))
 
 

@@ -146,7 +146,7 @@ TRANSFER = ((soa(), NS), (WWW,), (soa(),))
 
 
 def unsign(number: int) -> Edit:
-    return lambda message, index: index == number and setattr(message, "tsig", None)
+    return lambda message, index: setattr(message, "tsig", None if index == number else message.tsig)
 
 
 @pytest.mark.parametrize(("edit", "key"), [(unsign(9), KEY), (unsign(1), KEY), (unsign(9), None)])
