@@ -15,8 +15,7 @@ from cli.api.installation import find_up_address
 from cli.key_formats import Address, Credentials, ZoneKey
 from cli.output import escape_line
 from cli.record.access import Reader
-from cli.record.store import Record, get_zone, list_records
-from cli.record.store import require_writable
+from cli.record.store import Record, get_zone, list_records, require_writable
 from cli.record.values import REVERSE_SUFFIXES, parse_name
 from cli.zone.manifests import Manifest
 from controllers.api.group import API_VERSION, GROUP, SECRETS, SERVICES
