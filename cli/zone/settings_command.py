@@ -21,6 +21,8 @@ from cli.verify import SystemNamespaceOption
 from cli.zone.arguments import WholeClassOption, YesOption, ZoneArgument, require_confirmation
 from cli.zone.delegation import Delegation, build_delegation
 from cli.zone.manifests import Manifest, class_key
+from cli.zone.secondary import secondary_status
+from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.setting import (
     CHANGE_GUARD,
     DNSSEC,
@@ -32,8 +34,6 @@ from cli.zone.setting import (
     normalize,
     settings_of,
 )
-from cli.zone.secondary import secondary_status
-from cli.zone.secondary_command import SecondaryFlags, change_source
 from cli.zone.settings import (
     SYSTEM_NAMESPACE,
     SettingsPlan,
