@@ -309,6 +309,11 @@ def is_rejected(claim: RecordSet) -> bool:
     return any(condition.type == "Accepted" and condition.status == "False" for condition in claim.status.conditions)
 
 
+def relies_on_delegation(provider: str) -> bool:
+    """Return whether the servers of a provider's zones are found by following their delegation."""
+    return provider not in (HOSTED, EXTERNAL)
+
+
 async def build_probe_plan(
     client: Client, zone: Zone, claims: Sequence[RecordSet], request: VerifyRequest
 ) -> ProbePlan:

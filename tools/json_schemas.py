@@ -14,7 +14,7 @@ from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.schema import structural_schema
 from controllers.apps.endpoint.resources import KINDS as ENDPOINT_KINDS
 from controllers.registry import REGISTRATIONS
-from zonemodel.name import NAME_PATTERN
+from zonemodel.name import NAME_PATTERN, OWNER_PATTERN
 from zonemodel.records import MODELS
 
 Schema = dict[str, Any]
@@ -23,7 +23,7 @@ _NAME: Final = {"pattern": f"^{NAME_PATTERN}$", "maxLength": 253}
 _CONSTRAINTS: Final[dict[str, dict[str, Schema]]] = {
     ZONES.kind: {"domainName": _NAME},
     RECORD_SETS.kind: {
-        "name": {"pattern": f"^([@*]|([*][.])?{NAME_PATTERN})$"},
+        "name": {"pattern": f"^{OWNER_PATTERN}$"},
         "a.addresses": {"uniqueItems": True, "items": {"type": "string", "format": "ipv4"}},
         "aaaa.addresses": {"uniqueItems": True, "items": {"type": "string", "format": "ipv6"}},
         "cname.target": _NAME,

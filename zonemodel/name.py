@@ -28,6 +28,15 @@ _LDH = re.compile(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?\Z")
 LABEL_PATTERN: Final = "([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?|[0-9][0-9-]*/[0-9]+)"
 """A label of any owner, target or zone name. The second form is a classless reverse delegation (RFC 2317)."""
 NAME_PATTERN: Final = f"{LABEL_PATTERN}([.]{LABEL_PATTERN})*"
+INSTANCE_PATTERN: Final = r"([a-z0-9_/-]|\\[0-9]{3})([a-z0-9_*/-]|\\[0-9]{3})*"
+"""The first label of a DNS-SD service instance name, which can contain any octets (RFC 6763 section 4.1.1).
+
+It has one spelling, that of `label_text`, so that equal names are equal strings.
+"""
+OWNER_PATTERN: Final = f"([@*]|([*][.])?{NAME_PATTERN}|{INSTANCE_PATTERN}[.]{NAME_PATTERN})"
+_INSTANCE = re.compile(INSTANCE_PATTERN)
+_ESCAPE: Final = re.compile(rb"\\([0-9]{3}|.)", re.DOTALL)
+_LABEL_ESCAPES: Final = {code: f"\\{code:03}" for code in range(256) if not re.fullmatch("[a-z0-9_*/-]", chr(code))}
 _LABEL = re.compile(rf"{LABEL_PATTERN}\Z")
 _LABEL_SYNTAX: Final = "[a-z0-9_-] or the RFC 2317 form 0/25"
 
@@ -59,7 +68,7 @@ def is_at_or_below(name: str, origin: str) -> bool:
 
 
 def to_wire(fqdn: str) -> WireName:
-    """Encode an ASCII name in wire format. The trailing dot is optional, and "." or "" is the root.
+    """Encode an ASCII name in wire format. The trailing dot is optional, and "." or "" is the root. Escapes are decoded.
 
     Raises ValueError for an empty label or an oversized label or name (RFC 1035 section 2.3.4).
     """
@@ -87,6 +96,22 @@ def _escaped_to_wire(fqdn: str) -> WireName:
         return WireName(dns.name.from_text(fqdn.encode("ascii")).to_wire() or b"")
     except (dns.exception.DNSException, struct.error) as error:
         raise ValueError(f"{fqdn!r} is not a valid name: {error}") from error
+
+
+def label_text(octets: bytes) -> str:
+    """Format a label in lowercase, with decimal escapes (RFC 1035 section 5.1) for all special characters."""
+    return octets.lower().decode("latin-1").translate(_LABEL_ESCAPES)
+
+
+def label_octets(text: str) -> bytes:
+    """Encode a label in UTF-8 and decode its escapes. Raises ValueError if one exceeds 255."""
+    return _ESCAPE.sub(lambda escape: bytes([int(escape[1])]) if len(escape[1]) > 1 else escape[1], text.encode())
+
+
+def split_instance(name: str) -> tuple[str, str] | None:
+    """Split a name that may be a DNS-SD instance into its first label and the service, such as `_ipp._tcp`."""
+    label, _, service = name.partition(".")
+    return (label, service) if service.startswith("_") and label != "*" else None
 
 
 def wire_labels(wire: WireName) -> list[bytes]:
@@ -129,11 +154,49 @@ def validate_domain_name(text: str) -> str | None:
 def validate_owner_name(text: str, domain: str | None = None) -> str | None:
     """Return an error message if `text` is not `@` or a relative name with an optional leading wildcard.
 
+    A label before one that starts with an underscore can be a DNS-SD instance, such as `my\\032printer._ipp._tcp`.
+
     `domain` is the zone's name, which is removed from the suggested correction of an absolute name.
     """
     if text in {"@", "*"}:
         return None
+    if (instance := split_instance(text)) and not _LABEL.match(instance[0].lower()):
+        return _validate_instance(*instance) or validate_owner_name(instance[1], domain)
     return _validate_spelling(text, domain) or _validate_labels(text.removeprefix("*."), _LABEL, _LABEL_SYNTAX)
+
+
+def validate_pointer_target(text: str) -> str | None:
+    """Return an error message if `text` is neither a canonical domain name nor a DNS-SD instance name."""
+    if (instance := split_instance(text)) and not _LABEL.match(instance[0].lower()):
+        return _validate_instance(*instance) or validate_domain_name(instance[1])
+    return validate_domain_name(text)
+
+
+def validate_absolute_name(text: str) -> str | None:
+    """Return an error message unless `text` is an owner name followed by a domain, without a trailing dot."""
+    if text.startswith("*.") and len(text) + 2 > MAX_NAME_OCTETS:
+        return f"is {len(text) + 2} octets in wire format; the maximum is {MAX_NAME_OCTETS}"
+    return validate_domain_name(text[2:]) if text.startswith("*.") else validate_pointer_target(text)
+
+
+def _validate_instance(label: str, service: str) -> str | None:
+    # Limiting the text, not the octets, lets every other check of a name's length use len().
+    if len(label) + len(service) + 3 > MAX_NAME_OCTETS:
+        return f"must be at most {MAX_NAME_OCTETS - 2} characters, including escapes"
+    try:
+        octets = label_octets(label)
+    except ValueError:
+        return "has an invalid escape; use \\000 to \\255"
+    if not 1 <= len(octets) <= MAX_LABEL_OCTETS:
+        return f"has a label of {len(octets)} octets; the length must be 1 to {MAX_LABEL_OCTETS}"
+    canonical = label_text(octets)
+    if not _INSTANCE.fullmatch(canonical):
+        return "must not start with an asterisk, unless that is the whole label"
+    if canonical != label:
+        return (
+            f'must be lowercase, with decimal escapes for special characters (use "{canonical}.{_abbreviate(service)}")'
+        )
+    return None
 
 
 def validate_name_length(owner: OwnerName, domain: Fqdn) -> str | None:

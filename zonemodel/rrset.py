@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -42,12 +42,14 @@ class ZoneData:
     """A complete zone with a lowercase `origin`, unordered RRsets and exactly one SOA record.
 
     `warnings` lists problems corrected during parsing, and `skipped` counts the RRsets that were dropped.
+    `comments` has the comments that follow the records of a set, by owner and type.
     """
 
     origin: WireName
     rrsets: tuple[RRset, ...]
     warnings: tuple[str, ...] = field(default=(), compare=False)
     skipped: int = field(default=0, compare=False)
+    comments: Mapping[tuple[WireName, int], tuple[str, ...]] = field(default_factory=dict, compare=False)
 
 
 def answer_octets(rdatas: Iterable[bytes]) -> int:

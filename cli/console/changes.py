@@ -29,10 +29,21 @@ from cli.record.changes import (
     wait_for_changes,
 )
 from cli.record.glue import read_glue
+from cli.record.occlusion import ZoneAfterChanges
 from cli.record.retention import find_retention_warnings
 from cli.record.reverse import reverse_zones
 from cli.record.store import Record, record_namespace, relative_name
-from cli.record.values import EXAMPLES, InputError, parse_domain, parse_ttl, parse_type, parse_value
+from cli.record.values import (
+    ALIAS,
+    EXAMPLES,
+    InputError,
+    alias_target,
+    is_alias,
+    parse_domain,
+    parse_ttl,
+    parse_type,
+    parse_value,
+)
 from cli.withdrawal import create_waiver, parse_reservation
 from cli.zone import lifecycle
 from cli.zone.approval import approve_change, guard_hash, read_blocked_change, wait_for_approval
@@ -46,6 +57,7 @@ from cli.zone.eviction import (
     set_eviction,
     wait_until_evicted,
 )
+from cli.zone.formats.master_file import read_master_text
 from cli.zone.history import apply_rollback, format_content, plan_rollback
 from cli.zone.importer import format_problems, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
@@ -54,13 +66,15 @@ from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
 from controllers.api.zone import Eviction
 from controllers.api.zone_history import content_of
+from controllers.core.webhook.mistakes import record_set_warnings
+from controllers.providers.shared.source_zone import SkipReason
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from zonemodel.name import APEX, Fqdn, OwnerName
-from zonemodel.records import BODY_FIELDS, RecordType
+from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
 from zonemodel.records.address import format_address
-from zonemodel.zonefile.codec import ZoneFileError, parse_zone_text
+from zonemodel.zonefile.codec import ZoneFileError, single_line
 
 FIELD_MANAGER: Final = "dns-api-console"
 WAIT_S: Final = 3
@@ -94,7 +108,10 @@ def _record_namespace(request: Request, zone: Manifest) -> str:
 
 
 def _lines(record: Record | None) -> list[str]:
-    return format_content(record.type, record.manifest["spec"]) if record else []
+    if record is None:
+        return []
+    comment = [f"; {record.comment}"] if record.comment else []
+    return [*format_content(record.type, record.manifest["spec"]), *comment]
 
 
 async def create_zone(request: Request) -> Page | Redirect:
@@ -169,11 +186,14 @@ async def edit_record(request: Request) -> Page | Redirect:
     is_submitted = request.is_post and "back" not in form
     if is_submitted and not conflict and (fields := _parse_record_form(form, zone, errors)):
         with _collect(errors):
-            return await _review(request, zone, editor.set(*fields) if old else editor.add(*fields))
+            return await _review(request, zone, _build_changes(editor, fields, old))
 
     status = 422 if errors else 200
     shown = {"form": form, "old": old, "version": _version(old), "conflict": conflict, "current": _lines(old)}
-    choices = {"types": list(RecordType), "examples": EXAMPLES}
+    choices = {
+        "types": [*CORE_TYPES, ALIAS, *(each for each in RecordType if each not in CORE_TYPES)],
+        "examples": EXAMPLES,
+    }
     return Page("record", 409 if conflict else status, zone=zone, errors=errors, **choices, **shown)
 
 
@@ -181,9 +201,13 @@ def _record_form(request: Request, old: Record | None) -> dict[str, str]:
     """Return the values of the form's fields. The name and type of an existing record cannot be edited."""
     form = {"type": "A", **request.form}
     if old:
-        form |= {"name": old.name, "type": old.type}
+        form |= {"name": old.name, "type": ALIAS if old.alias else old.type}
     if old and not request.is_post:
-        form |= {"ttl": str(old.ttl or ""), "values": "\n".join(old.values)}
+        form |= {
+            "ttl": str(old.ttl or ""),
+            "values": old.alias or "\n".join(old.values),
+            "comment": single_line(old.comment),
+        }
     return form
 
 
@@ -196,9 +220,24 @@ def _was_changed_meanwhile(request: Request, old: Record | None) -> bool:
 
 class _RecordFields(NamedTuple):
     name: OwnerName
-    kind: RecordType
+    kind: RecordType | None
+    """None for an alias."""
     values: list[str]
     ttl: int | None
+    comment: str | None
+
+
+def _build_changes(editor: ZoneEditor, fields: _RecordFields, old: Record | None) -> list[Change]:
+    name, kind, values, ttl, comment = fields
+    if kind is not None:
+        changes = (editor.set if old else editor.add)(name, kind, values, ttl)
+    elif old:
+        changes = editor.set_alias(name, alias_target(values), ttl, [old.type])
+    else:
+        changes = editor.add_alias(name, alias_target(values), ttl)
+    # The field is one line, and is empty when a value is added to a record set that has a comment.
+    is_untouched = comment == (single_line(old.comment) if old else "")
+    return changes if is_untouched else [each.with_comment(comment) for each in changes]
 
 
 def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str, str]) -> _RecordFields | None:
@@ -209,10 +248,10 @@ def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str
     with _collect(errors):
         ttl = parse_ttl(form["ttl"]) if form.get("ttl", "").strip() else None
     with _collect(errors):
-        kind = parse_type(form["type"])
+        kind = None if is_alias(form["type"]) else parse_type(form["type"])
         for value in values:
-            parse_value(kind, value, zone["spec"]["domainName"])
-    return None if errors else _RecordFields(name, kind, values, ttl)
+            parse_value(kind or RecordType.CNAME, value, zone["spec"]["domainName"])
+    return None if errors else _RecordFields(name, kind, values, ttl, form.get("comment"))
 
 
 async def edit_selection(request: Request) -> Page | Redirect:
@@ -246,7 +285,8 @@ async def _review(
         return await _apply(request, zone, changes)
     report = await plan_changes(request.cluster, changes)
     warnings, rejected = _predicted_problems(report, changes)
-    notes = [*notes, *_owner_warnings(changes), *warnings]
+    result = ZoneAfterChanges(await request.cluster.records(zone), changes)
+    notes = list(dict.fromkeys([*notes, *_mistakes(changes), *result.warnings(), *_owner_warnings(changes), *warnings]))
     notes += await find_retention_warnings(request.cluster.client, zone, changes)
     rows = [
         (each.record.name, each.record.type, _lines(each.served_before), _lines(each.served_after)) for each in changes
@@ -255,7 +295,10 @@ async def _review(
 
 
 async def _apply(request: Request, zone: Manifest, changes: Sequence[Change]) -> Redirect:
+    result = ZoneAfterChanges(await request.cluster.records(zone), changes)
     state = await _await_outcome(request, await apply_changes(request.cluster.client, changes, FIELD_MANAGER))
+    if any(result.find_occlusion(each.new) for each in changes if each.new):
+        state = "A delegation or DNAME hides the change."
     verb = "Saved" if any(each.new for each in changes) else "Deleted"
     if len(changes) != 1:
         return Redirect(zone_path(zone), f"{verb} {pluralize(len(changes), 'record set')}. {state}")
@@ -263,6 +306,12 @@ async def _apply(request: Request, zone: Manifest, changes: Sequence[Change]) ->
     if len(await request.cluster.records(zone)) > PAGE_SIZE:  # The record may not be on the first page.
         path += f"?q={record.fqdn}"
     return Redirect(path, f"{verb} {record}. {state}")
+
+
+def _mistakes(changes: Sequence[Change]) -> Iterator[str]:
+    for record in filter(None, (each.new for each in changes)):
+        for warning in record_set_warnings(record.manifest, record.domain):
+            yield f"warning: {record.name} {record.type}: {warning}"
 
 
 def _owner_warnings(changes: Sequence[Change]) -> Iterator[str]:
@@ -320,10 +369,12 @@ def _read_import(text: str, zone: Manifest, editor: ZoneEditor) -> tuple[list[Ch
     if not re.search(r'^[^;"\n]*[ \t]SOA(\(|[ \t]+[^\s;])', text, re.IGNORECASE | re.MULTILINE):  # Accept a fragment.
         text += f"\n{domain}. 300 SOA . . 1 1 1 1 1\n{domain}. 300 NS invalid.\n"
     try:
-        target = ImportTarget(zone["metadata"]["name"], None, NamespacedRef(name="unused"), provider)
-        result = import_zone(parse_zone_text(text, domain, "zone file"), target)
+        target = ImportTarget(zone["metadata"]["name"], None, NamespacedRef(name="unused"), provider, zone=zone)
+        result = import_zone(read_master_text(text, domain, "zone file"), target)
     except (ZoneFileError, ZoneImportError) as error:
         raise InputError("text", str(error)) from error
+    if unreadable := [each for each in result.skipped if each.reason is SkipReason.UNREADABLE]:
+        raise InputError("text", unreadable[0].detail)  # The user can correct the text at once.
     plan = plan_records(result, editor, prune=False)
     notes = format_problems(replace(result, skipped=(*result.skipped, *plan.skipped)))
     return plan.changes, [each.removesuffix(", or import with --prune") for each in notes]

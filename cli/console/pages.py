@@ -40,7 +40,6 @@ from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from zonemodel.name import Fqdn, NameTree, OwnerName
 from zonemodel.records import RecordType
-from zonemodel.zonefile.codec import format_zone_file
 
 PAGE_SIZE: Final = 50
 QUERY_TIMEOUT_S: Final = 5
@@ -187,7 +186,7 @@ async def export(request: Request) -> web.Response:
         result = export_zone(manifests, ExportOptions(), int(time.time()))
     except ZoneExportError as error:
         raise CommandError(str(error)) from error
-    text = "".join(f"; skipped: {line}\n" for line in (*notes, *result.skipped)) + format_zone_file(result.zone)
+    text = "".join(f"; skipped: {line}\n" for line in (*notes, *result.skipped)) + result.format_file()
     return web.Response(text=text, headers={"Content-Disposition": f"attachment; filename={request.path['zone']}.zone"})
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
 from pathlib import Path
@@ -25,14 +26,16 @@ from cli.dns_client import (
     send_query,
     transfer_zone,
 )
+from cli.flags import with_option_groups
 from cli.migrate.plan import REGISTRY_TYPES, Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
+from cli.remote import REMOTE_FLAGS, ZONE_ACCESS, RemoteFlags
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
-from cli.zone.command import SourceFlags
 from cli.zone.manifests import ManifestFormat, dump_manifests
-from cli.zone.sources import SourceZone
 from controllers.api.group import ZONE_CLASSES
 from controllers.api.meta import NamespacedRef
 from controllers.providers.shared.api import DeletionPolicy, ProviderBinding
+from controllers.providers.shared.source_zone import SourceZone
+from controllers.registry import REGISTRATIONS
 from ownership.errors import BackendError
 from zonemodel.name import Fqdn, to_wire, validate_domain_name
 from zonemodel.rrset import RRset, ZoneData
@@ -79,10 +82,12 @@ def _to_rrset(found: dns.rrset.RRset) -> RRset:
 
 EXIT_ERROR: Final = 1
 EXIT_SKIPPED: Final = 3
-ROUTE53_PROVIDER: Final = "route53.dns.appthrust.io/v1alpha1"
+_REMOTE_PROVIDERS: Final = {each.name: each for each in REGISTRATIONS if each.name in ZONE_ACCESS}
+DEFAULT_PROVIDER: Final = next(iter(_REMOTE_PROVIDERS.values()))
+_SOURCE_FLAGS: Final = ", ".join(REMOTE_FLAGS)
 _HELP: Final = (
     "Generate manifests that adopt the records listed in the external-dns TXT registry.\n\n"
-    "Reads the zone from --route53, --cloudflare or --zone-file, by zone transfer from --server, "
+    f"Reads the zone from {_SOURCE_FLAGS} or --zone-file, by zone transfer from --server, "
     "or by querying --server for each --name. The command "
     "changes nothing: review the manifests, then apply them. Unmanaged records and the registry records are not adopted.\n\n"
     "Exit codes: 0 success; 1 the zone cannot be read; 2 usage error; 3 some records were skipped (see standard error)."
@@ -91,17 +96,14 @@ _HELP: Final = (
 
 def register(app: typer.Typer) -> None:
     commands = typer.Typer(name="migrate", help="Migrate records from another DNS controller.", no_args_is_help=True)
-    commands.command("external-dns", help=_HELP)(external_dns_command)
+    commands.command("external-dns", help=_HELP)(with_option_groups(external_dns_command))
     app.add_typer(commands)
 
 
 def external_dns_command(
     zone: Annotated[str, typer.Option(help="Domain name of the zone.", metavar="DOMAIN")],
+    remote: RemoteFlags,
     plan: Annotated[bool, typer.Option("--plan", help="Print the migration plan. Required.")] = False,
-    route53: Annotated[str | None, typer.Option(help="Read and adopt this Route 53 zone.", metavar="ZONE_ID")] = None,
-    cloudflare: Annotated[
-        str | None, typer.Option(help="Read and adopt this Cloudflare zone.", metavar="ZONE_ID")
-    ] = None,
     zone_file: Annotated[Path | None, typer.Option(help="Read the zone from this zone file.", metavar="FILE")] = None,
     server: Annotated[
         str | None,
@@ -147,11 +149,12 @@ def external_dns_command(
     provider: Annotated[
         str | None,
         typer.Option(
-            help="Provider and version. Default: Route 53, or Cloudflare with --cloudflare.", metavar="NAME/VERSION"
+            help=f"Provider and version. Default: the one that the zone is read from, or {DEFAULT_PROVIDER.title}.",
+            metavar="NAME/VERSION",
         ),
     ] = None,
     zone_class: Annotated[
-        str | None, typer.Option(help="Name of the ZoneClass. Default: route53, or cloudflare with --cloudflare.")
+        str | None, typer.Option(help="Name of the ZoneClass. Default: the provider's short name.")
     ] = None,
     adopt_zone: Annotated[
         str | None, typer.Option(help="Provider ID of the existing zone to adopt.", metavar="ID")
@@ -164,17 +167,18 @@ def external_dns_command(
 ) -> None:
     if not plan:
         raise typer.BadParameter("this flag is required; the command only prints a plan", param_hint="--plan")
-    if sum(map(bool, (route53, cloudflare, server, zone_file))) != 1:
-        raise typer.BadParameter("specify exactly one of --route53, --cloudflare, --server and --zone-file")
+    if len(remote.zones) + sum(map(bool, (server, zone_file))) != 1:
+        raise typer.BadParameter(f"specify exactly one of {_SOURCE_FLAGS}, --server and --zone-file")
     _require_companion("--gateway-namespace", gateway_namespace, "--leave-to-sources", leave_to_sources)
     _require_companion("--name", names, "--server", server)
     domain = _parse_domain(zone)
     if (policy is Policy.UPSERT_ONLY) != (identity is not None):
         raise typer.BadParameter("--policy upsert-only and --identity must be used together")
 
-    cloud = "cloudflare" if cloudflare else "route53"
-    cloud_zone_id = route53 or cloudflare
-    zone_class = zone_class or cloud
+    remote_zone = next(iter(remote.zones), None)
+    default = (_REMOTE_PROVIDERS[remote_zone.provider] if remote_zone else DEFAULT_PROVIDER).binding.provider
+    provider_ref = parse_provider_ref(provider, f"{default.name}/{default.version}") if provider else default
+    zone_class = zone_class or provider_ref.name.partition(".")[0]
     if policy is Policy.UPSERT_ONLY:
         # A class of its own, so that applying the plan does not change the policy of other zones.
         zone_class = f"{zone_class}-upsert-only"
@@ -183,21 +187,21 @@ def external_dns_command(
         parse_object_name(zone_name or zone_object_name(domain), "--zone-name"),
         namespace,
         NamespacedRef(name=parse_object_name(zone_class, "--zone-class")),
-        parse_provider_ref(provider or f"{cloud}.dns.appthrust.io/v1alpha1", ROUTE53_PROVIDER),
+        provider_ref,
     )
     options = MigrationOptions(
         target, affix, owner_id, leave_to_sources, adopt_zone, gateway_namespace or (), apex_namespace
     )
 
     try:
-        if cloud_zone_id:
-            source = SourceFlags(route53=route53, cloudflare=cloudflare).read()
+        if remote_zone:
+            source = asyncio.run(remote_zone.read())
         else:
             source = SourceZone.from_zone(
                 _read_zone(domain, zone_file, server, names or [], affix, timeout, tsig_keys, tsig_key)
             )
         if source.origin != to_wire(domain):
-            raise typer.BadParameter(f"zone {cloud_zone_id} has another domain name", param_hint="--zone")
+            raise typer.BadParameter(f"the source is the zone {source.label}", param_hint="--zone")
         found = plan_migration(source, options)
     except (ZoneFileError, ZoneImportError, QueryError, BackendError, OSError) as error:
         typer.echo(f"error: {error}", err=True)

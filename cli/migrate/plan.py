@@ -15,13 +15,15 @@ from dataclasses import dataclass, field, replace
 from itertools import product
 from typing import Final
 
+from cli.providers import find_registration
+from cli.remote import REMOTE_FLAGS
 from cli.zone.builder import ImportTarget, Manifest
 from cli.zone.importer import ZoneImport, import_zone
-from cli.zone.sources import ADDRESS_TYPES, SourceZone
 from controllers.api.endpoint import ADOPTION_ANNOTATION
+from controllers.api.group import DESCRIPTION
 from controllers.core.pattern import MAX_PATTERN_CHARS
 from controllers.core.webhook.claims import validate_grants
-from controllers.registry import REGISTRATIONS
+from controllers.providers.shared.source_zone import ADDRESS_TYPES, SourceZone
 from zonemodel.field import Field
 from zonemodel.name import APEX, Fqdn, owner_fqdn
 from zonemodel.records import TYPES_BY_CODE, RecordType
@@ -118,7 +120,6 @@ def _restore_wildcard(name: str, affix: Affix) -> str:
     return f"*{dot}{rest}" if affix.wildcard and first == affix.wildcard else name
 
 
-_PROVIDERS: Final = {provider.binding.provider_name: provider for provider in REGISTRATIONS}
 _HOST_TYPES: Final = (*ADDRESS_TYPES, RecordType.CNAME)
 _ROUTE_KINDS: Final = ("httproute", "grpcroute", "tlsroute")
 _SOURCE_KINDS: Final = ("service", "ingress", "crd", *_ROUTE_KINDS)
@@ -221,7 +222,7 @@ def _drop_flattened_aliases(copied: dict[_Key, RegistryEntry], records: _ZoneRec
     }
     for key in product(names, ADDRESS_TYPES):
         copied.pop(key, None)
-    problem = "this is an alias record, and its target cannot be read from DNS; use --route53"
+    problem = "this is an alias record, and its target cannot be read from DNS; use " + " or ".join(REMOTE_FLAGS)
     return [f"{name} CNAME: {problem}" for name in sorted(names)]
 
 
@@ -235,7 +236,8 @@ def _add_descriptions(result: ZoneImport, owned: Mapping[_Key, RegistryEntry]) -
     for manifest in result.record_sets:
         spec = manifest["spec"]
         entry = owned.get((owner_fqdn(spec["name"], result.domain), RecordType(spec["type"])))
-        manifest["metadata"]["annotations"] = {"dns.appthrust.io/description": _description(entry)}
+        annotations = manifest["metadata"].setdefault("annotations", {})
+        annotations[DESCRIPTION] = "; ".join(filter(None, (annotations.get(DESCRIPTION), _description(entry))))
 
 
 def _add_grants(zone: Manifest, grants: list[Manifest]) -> list[str]:
@@ -323,7 +325,7 @@ def _description(entry: RegistryEntry | None) -> str:
 
 def _add_adoption(manifests: Iterable[Manifest], options: MigrationOptions) -> None:
     zone, *record_sets = manifests
-    provider = _PROVIDERS.get(options.target.provider.name)
+    provider = find_registration(options.target.provider.name)
     if provider and provider.zone_adoption_key and options.zone_adoption is not None:
         zone["spec"]["adoption"] = {provider.zone_adoption_key: options.zone_adoption}
     if provider and provider.record_adoption:

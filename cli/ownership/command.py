@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Final, TypeVar
@@ -29,6 +28,7 @@ from cli.ownership.report import (
     show_progress,
     state_to_json,
 )
+from cli.remote import REMOTE_FLAGS, RemoteFlags
 from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend
 from ownership.backends.zone_file import open_zone_file
@@ -55,15 +55,14 @@ from zonemodel.name import Fqdn, validate_domain_name
 
 T = TypeVar("T")
 
-CLOUDFLARE_TOKEN_ENV: Final = "CLOUDFLARE_API_TOKEN"
-CLOUDFLARE_URL_ENV: Final = "CLOUDFLARE_BASE_URL"
-BACKEND_FLAGS: Final = "--server, --zone-file, --route53, --cloudflare"
+BACKEND_FLAGS: Final = ", ".join(("--server", "--zone-file", *REMOTE_FLAGS))
 
 
 @dataclass(frozen=True, slots=True)
 class BackendOptions:
     """The flags that select a zone and its backend."""
 
+    remote: RemoteFlags
     zone: Annotated[
         str | None,
         typer.Option(help="Domain name of the zone. Required with --server.", metavar="NAME", show_default=False),
@@ -83,14 +82,6 @@ class BackendOptions:
     zone_file: Annotated[Path | None, typer.Option(help="Use this zone file instead of a server.", metavar="FILE")] = (
         None
     )
-    route53: Annotated[
-        str | None,
-        typer.Option(help="Route 53 hosted zone ID. Uses the default AWS credential chain.", metavar="HOSTED-ZONE-ID"),
-    ] = None
-    cloudflare: Annotated[
-        str | None,
-        typer.Option(help=f"Cloudflare zone ID. Reads the API token from {CLOUDFLARE_TOKEN_ENV}.", metavar="ZONE-ID"),
-    ] = None
     timeout: Annotated[float, typer.Option(min=0.01, help="Timeout for each DNS request, in seconds.")] = 5.0
 
 
@@ -109,35 +100,14 @@ def with_backend(options: BackendOptions, work: Callable[[Backend], Awaitable[T]
 
 @asynccontextmanager
 async def _open_backend(options: BackendOptions) -> AsyncIterator[Backend]:
-    locations = (options.zone_file, options.server, options.route53, options.cloudflare)
-    if sum(location is not None for location in locations) != 1:
+    remote = options.remote.zones
+    if len(remote) + sum(each is not None for each in (options.zone_file, options.server)) != 1:
         raise typer.BadParameter("specify exactly one of these flags", param_hint=BACKEND_FLAGS)
-    if options.route53 is not None:
-        async with _open_route53(options.route53) as backend:
-            yield _check_zone_name(backend, options)
-    elif options.cloudflare is not None:
-        async with _open_cloudflare(options.cloudflare) as backend:
+    if remote:
+        async with remote[0].open() as backend:
             yield _check_zone_name(backend, options)
     else:
         yield _build_backend(options)
-
-
-def _open_route53(zone_id: str) -> AbstractAsyncContextManager[Backend]:
-    # Imported lazily because provider SDKs are optional.
-    from controllers.providers.route53.ownership_backend import open_route53_backend
-
-    return open_route53_backend(zone_id)
-
-
-def _open_cloudflare(zone_id: str) -> AbstractAsyncContextManager[Backend]:
-    from controllers.providers.cloudflare.ownership_backend import open_cloudflare_backend
-
-    token = os.environ.get(CLOUDFLARE_TOKEN_ENV)
-    if not token:
-        raise typer.BadParameter(
-            f"the environment variable {CLOUDFLARE_TOKEN_ENV} must be set", param_hint="--cloudflare"
-        )
-    return open_cloudflare_backend(zone_id, token, os.environ.get(CLOUDFLARE_URL_ENV))
 
 
 def _check_zone_name(backend: Backend, options: BackendOptions) -> Backend:

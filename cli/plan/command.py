@@ -13,6 +13,7 @@ from cli.flags import print_data, with_option_groups
 from cli.objects.apply import ApplyOptions, FilenamesOption
 from cli.output import escape_line
 from cli.plan.dry_run import PARSERS, AdmittedManifest, DryRun, IgnoredManifest, Objects
+from cli.plan.name_servers import reject_name_server_redirects
 from cli.plan.report import PlanReport, Rejection
 from cli.record.glue import glue_of
 from cli.record.store import Record
@@ -147,6 +148,7 @@ async def _build_report(
         named_zones=keys_of(ZONES),
         named_withdrawals=keys_of(RECORD_WITHDRAWALS),
     )
+    plan = reject_name_server_redirects(plan, dry_run.after)
     ignored = [each for each in outcomes if isinstance(each, IgnoredManifest)]
     errors = [*unserved, *(each for each in outcomes if isinstance(each, DocumentError))]
     rejections = [*map(Rejection, load_errors), *_assign_to_zones(errors, documents, namespace)]

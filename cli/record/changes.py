@@ -32,8 +32,9 @@ from kube.ratelimit import map_concurrently
 from kube.timestamp import format_now
 from kube.watch import WatchScope, list_and_watch
 from zonemodel.hostname import hostnames_of
-from zonemodel.name import APEX, OwnerName
+from zonemodel.name import APEX, OwnerName, owner_fqdn
 from zonemodel.records import BODY_FIELDS, RecordType, decode_rrset
+from zonemodel.records.model import name_text
 from zonemodel.records.rdata import canonical_rdata
 
 if TYPE_CHECKING:
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 DEFAULT_TTL_S: Final = 300
 REPLACEMENT_TIMEOUT_S: Final = 60
 MAX_CONCURRENT_WRITES: Final = 16
+ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
 _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
 
 
@@ -71,7 +73,18 @@ class Change:
     def format_lines(self) -> list[str]:
         """Return the records that stop and start being served."""
         before, after = self.served_before, self.served_after
-        return format_diff(before.format_lines() if before else [], after.format_lines() if after else [])
+        lines = format_diff(before.format_lines() if before else [], after.format_lines() if after else [])
+        return lines + self.format_comment()
+
+    def format_comment(self) -> list[str]:
+        """Return a line if the record gets another comment."""
+        if self.new is None or self.new.comment == (self.old.comment if self.old else ""):
+            return []
+        return [f"~ {self.new} ; {self.new.comment}" if self.new.comment else f"~ {self.new} has no comment"]
+
+    def with_comment(self, text: str | None) -> Change:
+        """Also set the comment of the new record. None keeps it, and empty text removes it."""
+        return self if text is None or self.new is None else replace(self, new=self.new.with_comment(text))
 
 
 def format_diff(before: Sequence[str], after: Sequence[str]) -> list[str]:
@@ -132,7 +145,7 @@ class ZoneEditor:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
         require_writable(self._zone)
         old = self.find(name, kind)
-        body = self._build_body(kind, values, old)
+        body = self._build_body(name, kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)
         if kind is RecordType.CNAME and not old and self._glue_at(name):
             raise InputError(
@@ -144,13 +157,67 @@ class ZoneEditor:
 
         options = options_without_alias(old)
         if ttl:
-            options.pop("ttl", None)  # Cloudflare's automatic TTL, which excludes a number.
+            options = options_for_numeric_ttl(old)
         elif old and not old.alias:
             ttl = old.ttl  # None keeps an automatic TTL.
         else:
             ttl = _inherited_ttl([self.find_served(name, kind), *replaced])
         change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
+        if replaced and not old:  # The comment usually describes the name rather than the type.
+            change = change.with_comment(replaced[0].comment)
         return [change, *map(self.remove, replaced)]
+
+    def set_alias(
+        self, name: OwnerName, target: str, ttl: int | None = None, kinds: Sequence[RecordType] = ADDRESSES
+    ) -> list[Change]:
+        """Make a name answer with the addresses of `target`, replacing its own addresses or CNAME."""
+        from cli.providers import record_style  # The registry is slow to import.
+        from controllers.providers.shared.record_style import AliasRequest, UnsupportedAliasError
+
+        target = name_text(parse_value(RecordType.CNAME, target, self._domain))
+        if target == owner_fqdn(name, self._domain):
+            raise InputError("values", f"{target} cannot be an alias of itself")
+        predecessors = [each for kind in (*kinds, RecordType.CNAME) if (each := self.find(name, kind))]
+        style, wanted = record_style(self._zone["spec"]["provider"]["name"]), {}
+        for kind in kinds:
+            old = self.find(name, kind)
+            settings = old.manifest["spec"]["options"]["alias"] if old and old.alias.removesuffix(".") == target else {}
+            try:
+                fields = style.build_alias(
+                    AliasRequest(kind, target, ttl or _inherited_ttl(predecessors), self._zone, settings)
+                )
+            except UnsupportedAliasError as error:
+                raise InputError("values", str(error)) from error
+            if ttl and fields["ttl"] is None:
+                raise InputError("ttl", "the provider gives an alias the TTL of its target; omit the TTL")
+            wanted[RecordType(fields.pop("type"))] = fields
+        if RecordType.CNAME in wanted:
+            return self.set(name, RecordType.CNAME, [f"{target}."], ttl)
+        changes = []
+        for kind, fields in wanted.items():
+            options = options_without_alias(self.find(name, kind)) | fields["options"]
+            changes.append(self.put(name, kind, fields | {"options": options}))
+        return changes + [self.remove(each) for each in predecessors if each.type is RecordType.CNAME]
+
+    def add_alias(self, name: OwnerName, target: str, ttl: int | None = None) -> list[Change]:
+        """Create an alias without replacing any other records."""
+        changes = self.set_alias(name, target, ttl)
+        for each in changes:
+            old = each.served_before
+            if old and (each.new is None or (old.alias, old.rdatas) != (each.new.alias, each.new.rdatas)):
+                raise InputError("type", f"{old} exists and excludes this alias; replace it with `record set`")
+        return changes
+
+    def find_aliases(self, name: OwnerName) -> list[Record]:
+        return [each for each in self._by_name.get(name, ()) if each.alias]
+
+    def delete_alias(self, name: OwnerName, targets: Sequence[str] = ()) -> list[Change]:
+        """Delete the aliases at a name, or only those to one of `targets`."""
+        wanted = {name_text(parse_value(RecordType.CNAME, each, self._domain)) for each in targets}
+        aliases = [each for each in self.find_aliases(name) if not wanted or each.alias.removesuffix(".") in wanted]
+        if not aliases:
+            raise InputError("name", f"{self._domain} has no such alias at {name}; see `dns-api record list`")
+        return list(map(self.remove, aliases))
 
     def excluded_by(self, name: OwnerName, kind: RecordType) -> list[Record]:
         """Return the records of other types that cannot exist together with a record of this name and type."""
@@ -163,13 +230,17 @@ class ZoneEditor:
     def _glue_at(self, name: str) -> list[Record]:
         return [each for each in self._glue.values() if each.name == name]
 
-    def _build_body(self, kind: RecordType, values: Sequence[str], old: Record | None) -> Mapping[str, Any]:
+    def _build_body(
+        self, name: OwnerName, kind: RecordType, values: Sequence[str], old: Record | None
+    ) -> Mapping[str, Any]:
         """Return the spec fields that hold `values`."""
         rdatas = self._parse(kind, values, old)
         if not rdatas or "" in values:
             raise InputError("values", f"the {kind} record needs a value")
         if kind in ("CNAME", "DNAME") and len(rdatas) > 1:
             raise InputError("values", f"a name can have only one {kind}; replace it with `record set`")
+        if kind is RecordType.CNAME and name_text(*rdatas) == (fqdn := owner_fqdn(name, self._domain)):
+            raise InputError("values", f"{fqdn} cannot be a CNAME to itself; give the name that it should lead to")
         if old and set(old.rdatas) == set(rdatas.values()):
             # Keep the order and the form that the author chose.
             return {field: old.manifest["spec"].get(field) for field in BODY_FIELDS}
@@ -248,6 +319,16 @@ def options_without_alias(record: Record | None) -> dict[str, Any]:
     return {name: value for name, value in options.items() if name != "alias"}
 
 
+def options_for_numeric_ttl(record: Record | None) -> dict[str, Any]:
+    """Return the provider options that still apply when a record gets new values and a TTL in seconds."""
+    options = options_without_alias(record)
+    if record is None or not options:
+        return options
+    from cli.providers import record_style  # The registry is slow to import, and few records have options.
+
+    return record_style(record.manifest["spec"]["provider"]["name"]).without_automatic_ttl(options)
+
+
 def is_rejected(obj: Mapping[str, Any]) -> bool:
     accepted = find_condition(obj, "Accepted")
     return accepted is not None and accepted["status"] == "False" and is_current(obj, accepted)
@@ -282,6 +363,8 @@ async def _write(client: Client, change: Change, manager: str | None = None, *, 
             if read == live or any(read.get(each) != live.get(each) for each in ("uid", "generation", "labels")):
                 raise
             manifest = {**manifest, "metadata": live}
+            if change.old and change.old.comment != record.comment:
+                manifest = replace(record, manifest=manifest).with_comment(record.comment).manifest
 
 
 async def _create(client: Client, manifest: Manifest, manager: str | None, *, dry_run: bool) -> Manifest:
@@ -297,6 +380,7 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
     """
     # These are slow to import, and most commands do not plan.
     from cli.plan.dry_run import PARSERS, parse_state
+    from cli.plan.name_servers import reject_name_server_redirects
     from cli.plan.report import PlanReport
     from controllers.core.zoneunit.dry_run import make_plan
 
@@ -321,7 +405,8 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
         metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})
         claims[each.record.key] = parse_record_set({**each.record.manifest, "metadata": metadata})
     named = [each.new.key for each in checked if each.new]
-    return PlanReport(make_plan(before, replace(before, record_sets=claims), named), (), (), ())
+    plan = make_plan(before, replace(before, record_sets=claims), named)
+    return PlanReport(reject_name_server_redirects(plan, before), (), (), ())
 
 
 async def apply_changes(

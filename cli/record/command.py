@@ -16,6 +16,7 @@ from typer.core import TyperCommand
 from cli.api.conditions import WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
+from cli.output import escape_line
 from cli.record.access import Reader, is_partial
 from cli.record.apex import ApexRecord, read_apex_records
 from cli.record.changes import (
@@ -28,9 +29,10 @@ from cli.record.changes import (
     wait_for_changes,
 )
 from cli.record.glue import read_glue
+from cli.record.occlusion import ZoneAfterChanges
 from cli.record.retention import find_retention_warnings
 from cli.record.store import Record, get_zone, guard_message, infer_zone, list_records, record_namespace, relative_name
-from cli.record.values import InputError, parse_ttl, parse_type
+from cli.record.values import ALIAS, InputError, alias_target, is_alias, parse_ttl, parse_type
 from cli.table import TableWriter
 from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
 from controllers.api.group import ZONES
@@ -51,6 +53,9 @@ ForceOption = Annotated[
 ]
 TtlOption = Annotated[
     str | None, typer.Option(metavar="DURATION", help="TTL, such as 300, 5m or 1h. Default: unchanged, or 5m.")
+]
+CommentOption = Annotated[
+    str | None, typer.Option(metavar="TEXT", help="Note about the record set. Empty text removes it.")
 ]
 VALUES_ARGUMENT: Final = typer.Argument(
     metavar="VALUE", help="Record data, such as 10 mail.example.com. To give several such records, quote each one."
@@ -182,7 +187,7 @@ async def wait_unless_blocked(
 @dataclass(frozen=True, slots=True)
 class RecordArguments:
     name: Annotated[str, typer.Argument(metavar="NAME", help="Full name, or an IP address for its reverse name.")]
-    kind: Annotated[str, typer.Argument(metavar="TYPE", help="Record type, such as A, CNAME, MX or TXT.")]
+    kind: Annotated[str, typer.Argument(metavar="TYPE", help="Record type, such as A, CNAME, MX or TXT, or ALIAS.")]
     zone: Annotated[
         str | None,
         typer.Option(metavar="[NAMESPACE/]ZONE", help="Zone, which allows a relative NAME. Default: the closest one."),
@@ -218,13 +223,18 @@ def register(app: typer.Typer) -> None:
 
 
 def add_command(
-    record: RecordArguments, values: Annotated[list[str], VALUES_ARGUMENT], *, ttl: TtlOption = None, flags: WriteFlags
+    record: RecordArguments,
+    values: Annotated[list[str], VALUES_ARGUMENT],
+    *,
+    ttl: TtlOption = None,
+    comment: CommentOption = None,
+    flags: WriteFlags,
 ) -> None:
     """Add a record and keep the existing ones.
 
     Example: `dns-api record add nas.home.example A 192.0.2.5`
     """
-    _edit("add", record, values, ttl, flags)
+    _edit(record, _Edit("add", values, ttl, comment), flags)
 
 
 def set_command(
@@ -232,61 +242,101 @@ def set_command(
     values: Annotated[list[str] | None, VALUES_ARGUMENT] = None,
     *,
     ttl: TtlOption = None,
+    comment: CommentOption = None,
     flags: WriteFlags,
 ) -> None:
-    """Replace the values or the TTL of a name and type.
+    """Replace the values, TTL or comment of a name and type.
 
     A CNAME also replaces the name's addresses, and an address replaces its CNAME. The name keeps resolving meanwhile.
+
+    The type ALIAS makes a name, even the apex, answer with the addresses of another one.
     """
-    _edit("set", record, values or [], ttl, flags)
+    _edit(record, _Edit("set", values or [], ttl, comment), flags)
 
 
 def delete_command(
     record: RecordArguments, values: Annotated[list[str] | None, VALUES_ARGUMENT] = None, *, flags: WriteFlags
 ) -> None:
     """Delete the given values, or all values of a name and type."""
-    _edit("delete", record, values or [], None, flags)
+    _edit(record, _Edit("delete", values or []), flags)
 
 
-def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, flags: WriteFlags) -> None:
+@dataclass(frozen=True, slots=True)
+class _Edit:
+    """What `add`, `set` or `delete` was asked to do with a name and type."""
+
+    verb: str
+    args: Sequence[str]
+    ttl: str | None = None
+    comment: str | None = None
+
+    def build(self, editor: ZoneEditor, name: OwnerName, kind: str) -> list[Change]:
+        ttl_s = None if self.ttl is None else parse_ttl(self.ttl.removeprefix("\0"))
+        if is_alias(kind):
+            return self._with_comment(self._build_alias(editor, name, ttl_s))
+        return self._with_comment(self._build_records(editor, name, parse_type(kind), ttl_s))
+
+    def _with_comment(self, changes: Sequence[Change]) -> list[Change]:
+        return [each.with_comment(self.comment) for each in changes]
+
+    @property
+    def _keeps_values(self) -> bool:
+        return not self.args and (self.ttl is not None or self.comment is not None)
+
+    def _build_records(self, editor: ZoneEditor, name: OwnerName, kind: RecordType, ttl_s: int | None) -> list[Change]:
+        values = group_values(kind, self.args)
+        if self.verb == "delete":
+            return editor.delete(name, kind, values)
+        if self._keeps_values and (old := editor.find_served(name, kind)):
+            if old.alias:
+                return editor.set_alias(name, f"{old.alias.removesuffix('.')}.", ttl_s, [kind])
+            values = list(old.values)
+        return (editor.add if self.verb == "add" else editor.set)(name, kind, values, ttl_s)
+
+    def _build_alias(self, editor: ZoneEditor, name: OwnerName, ttl_s: int | None) -> list[Change]:
+        if self.verb == "delete":
+            return editor.delete_alias(name, self.args)
+        if self._keeps_values and (aliases := editor.find_aliases(name)):
+            return [change for each in aliases for change in self._build_records(editor, name, each.type, ttl_s)]
+        return (editor.add_alias if self.verb == "add" else editor.set_alias)(name, alias_target(self.args), ttl_s)
+
+
+def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
     connection = flags.connect()
     own = connection.namespace
 
-    async def build(client: Client, zone: Manifest) -> list[Change]:
-        kind, ttl_s = parse_type(record.kind), None if ttl is None else parse_ttl(ttl.removeprefix("\0"))
+    async def read_editor(client: Client, zone: Manifest) -> ZoneEditor:
         namespace = record_namespace(flags.namespace, own, zone)
         force = record.force or flags.prints_manifests_only
         records, glue = await list_records(client, [zone], own), await read_glue(client, zone)
-        editor = ZoneEditor(zone, records, namespace, glue=glue, force=force)
-        name, values = relative_name(record.name, zone), group_values(kind, args)
-        if verb == "delete":
-            return editor.delete(name, kind, values)
-        if ttl and not values and (old := editor.find_served(name, kind)):
-            values = list(old.values)
-        return (editor.add if verb == "add" else editor.set)(name, kind, values, ttl_s)
+        return ZoneEditor(zone, records, namespace, glue=glue, force=force)
 
-    async def write(client: Client, zone: Manifest, attempts: int) -> list[Change]:
-        changes = await build(client, zone)
+    async def write(client: Client, zone: Manifest, attempts: int) -> tuple[list[Change], ZoneAfterChanges]:
+        editor = await read_editor(client, zone)
+        changes = edit.build(editor, relative_name(record.name, zone), record.kind)
         for each in changes:
             flags.require_namespace(each.record.manifest, str(each.record))
         try:
-            return changes if flags.dry_run else await apply_changes(client, changes, FIELD_MANAGER)
+            written = changes if flags.dry_run else await apply_changes(client, changes, FIELD_MANAGER)
         except (Conflict, AlreadyExists):
             if attempts == 1:
                 raise
             return await write(client, zone, attempts - 1)
+        return written, ZoneAfterChanges(editor.records, changes)
 
     async def run(client: Client) -> int:
         if record.zone:
             zone = await get_zone(client, record.zone, own, partial=True)
         else:
             zone = await infer_zone(client, record.name, own, RecordType.parse(record.kind.upper()))
-        changes = await write(client, zone, MAX_ATTEMPTS)
+        changes, result = await write(client, zone, MAX_ATTEMPTS)
+        for warning in result.warnings():
+            typer.echo(f"warning: {warning}", err=True)
         if flags.dry_run:
             await _check_plan(Reader(client, own), changes)
         elif flags.wait:
             await wait_unless_blocked(client, zone, changes, "change", flags.timeout_s, discard=len(changes) == 1)
-        _report_changes(changes, flags)
+        _report_changes(changes, flags, is_hidden=bool(result.find_occlusion(changes[0].record)))
         for warning in await find_retention_warnings(client, zone, changes):
             typer.echo(f"warning: {warning}", err=True)
         return 0
@@ -294,7 +344,7 @@ def _edit(verb: str, record: RecordArguments, args: list[str], ttl: str | None, 
     run_with_client(connection, run)
 
 
-def _report_changes(changes: Sequence[Change], flags: WriteFlags) -> None:
+def _report_changes(changes: Sequence[Change], flags: WriteFlags, *, is_hidden: bool) -> None:
     """Print the records that change. The first of `changes` is the one that the user named."""
     lines = [line for each in reversed(changes) for line in each.format_lines()]
     if not lines:
@@ -303,6 +353,8 @@ def _report_changes(changes: Sequence[Change], flags: WriteFlags) -> None:
         state = "would change (dry run)"
     elif not flags.wait:
         state = "is saved"
+    elif is_hidden and changes[0].new:
+        state = "is saved, but hidden"
     else:
         state = "is served" if changes[0].new else "is deleted"
     flags.report("\n".join([*lines, f"{changes[0].record} {state}"]))
@@ -341,13 +393,15 @@ def list_command(
     own = connection.namespace
 
     async def show(client: Client) -> int:
-        wanted_type = None if kind is None else "SOA" if kind.upper() == "SOA" else parse_type(kind)
+        wanted_type = None if kind is None else _parse_listed_type(kind)
         zones, top = await _select_scope(client, own, zone, name)
 
         def is_selected(record: Record | ApexRecord, holder: Manifest) -> bool:
             in_subtree = top == APEX or is_at_or_below(record.name, top)
             in_namespace = all_namespaces or flags.includes(holder)
-            return in_subtree and in_namespace and wanted_type in (None, record.type)
+            is_wanted_alias = wanted_type == ALIAS and isinstance(record, Record) and bool(record.alias)
+            has_type = is_wanted_alias or wanted_type in (None, record.type)
+            return in_subtree and in_namespace and has_type
 
         listed = await list_records(client, zones, own)
         records = [each for each in listed if is_selected(each, each.manifest)]
@@ -361,6 +415,10 @@ def list_command(
         return 0
 
     run_with_client(connection, show)
+
+
+def _parse_listed_type(text: str) -> str:
+    return text.upper() if text.upper() in ("SOA", ALIAS) else parse_type(text)
 
 
 async def _select_scope(
@@ -398,5 +456,7 @@ def _record_rows(records: Sequence[Record], apex: Sequence[ApexRecord]) -> Itera
             manager, values = record.manager, record.values
         else:
             manager, values = record.owner.name if record.owner else "-", record.values or (f"alias {record.alias}",)
+            if record.comment:
+                values = (f"{values[0]}  ; {escape_line(record.comment)}", *values[1:])
         for value in values:
             yield record.fqdn, record.type, str(record.ttl or "-"), record.status, manager, value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Final
 
@@ -23,7 +23,7 @@ from controllers.api.endpoint import (
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
 )
-from controllers.api.group import CONFIRM_CHANGE, DNSSEC_LABEL, ZONES
+from controllers.api.group import CONFIRM_CHANGE, DESCRIPTION, DNSSEC_LABEL, ZONES
 from controllers.api.managed_by import find_tool
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Secondary, describe_read_only
@@ -141,6 +141,20 @@ class Record:
     @property
     def alias(self) -> str:
         return str(self.manifest["spec"].get("options", {}).get("alias", {}).get("dnsName", ""))
+
+    @property
+    def comment(self) -> str:
+        return str((self.manifest["metadata"].get("annotations") or {}).get(DESCRIPTION, ""))
+
+    def with_comment(self, text: str) -> Record:
+        """Return the record with another comment. Empty text removes it."""
+        if text == self.comment:
+            return self
+        annotations = {**(self.manifest["metadata"].get("annotations") or {}), DESCRIPTION: text}
+        if not text:
+            del annotations[DESCRIPTION]
+        metadata = {**self.manifest["metadata"], "annotations": annotations}
+        return replace(self, manifest={**self.manifest, "metadata": metadata})
 
     @cached_property
     def rdatas(self) -> tuple[bytes, ...]:

@@ -12,29 +12,36 @@ import typer
 from cli.api.conditions import ConditionGoal, WaitState
 from cli.api.connection import CommandError
 from cli.objects.apply import FIELD_MANAGER
+from cli.providers import record_style
 from cli.record.changes import Change, ZoneEditor, apply_changes, check_changes, format_diff, is_served, wait_for
 from cli.record.command import wait_error, wait_unless_blocked, with_progress
 from cli.record.glue import Glue, build_glue, glue_of, header_of, read_zone_class
 from cli.record.store import Record, find_owner, list_records, require_writable
-from cli.verify import VerifyRequest, verify_zone
-from cli.zone.builder import ImportTarget, ZoneImportError, read_apex, source_header
+from cli.verify import VerifyRequest, relies_on_delegation, verify_zone
+from cli.zone.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
 from cli.zone.convergence import RecordsPlan, format_glue, format_header, plan_records
 from cli.zone.importer import ZoneImport, format_problems, format_summary, import_zone
-from cli.zone.lifecycle import ZoneRequest, build_zone, create_zone, find_zone, is_dedicated, zones_of_class
+from cli.zone.lifecycle import (
+    ZoneRequest,
+    build_zone,
+    create_zone,
+    find_zone,
+    is_dedicated,
+    parse_name_server,
+    zones_of_class,
+)
 from cli.zone.lifecycle_command import wait_for_new_zone
 from cli.zone.manifests import Manifest, class_key
-from cli.zone.sources import SourceZone
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.probe.address import parse_server
-from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
-from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
+from controllers.providers.shared.source_zone import SkipReason, SourceZone
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, Forbidden, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
-from zonemodel.name import APEX, owner_fqdn
+from zonemodel.name import owner_fqdn
 from zonemodel.rrset import ZoneData
 
 EXIT_SKIPPED: Final = 3
@@ -51,6 +58,7 @@ class ImportOptions:
     dry_run: bool
     timeout_s: float
     verify: VerifyRequest
+    adopted_id: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +70,7 @@ class ImportPlan:
         new_objects: The result of `build_zone`, or nothing if the Zone exists.
         parameters: A merge patch for the parameters of the existing ZoneClass. Empty if it stays as it is.
         lines: The served records that are removed and added.
+        deferred: The number of aliases that can be planned only after the provider has created the zone.
     """
 
     zone: Manifest
@@ -70,6 +79,7 @@ class ImportPlan:
     result: ZoneImport
     records: RecordsPlan
     lines: Sequence[str]
+    deferred: int
 
 
 async def apply_import(
@@ -101,23 +111,27 @@ async def apply_import(
         typer.echo("nothing was changed because of --dry-run", err=True)
         return exit_code
     zone = await _write(client, plan, options.timeout_s)
+    if plan.deferred:
+        return await apply_import(client, source, request, options)
     for line in format_summary(plan.result):
         typer.echo(line, err=True)
     return await _compare(client, zone, plan.result, options.verify) or exit_code
 
 
 async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, options: ImportOptions) -> ImportPlan:
-    request = replace(request, apex=read_apex(ZoneData(source.origin, tuple(source.rrsets))))
+    servers = [parse_name_server(each, request.domain) for each in request.name_servers]
+    request = replace(request, apex=read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers))
     if existing := await find_zone(client, request.domain, request.namespace, request.name):
         _require_same_settings(existing, request)
     new_objects = [] if existing else await build_zone(client, request)
     zone = existing or new_objects[-1]
-    result = import_zone(source, _target(zone), options.limit)
+    result = import_zone(source, replace(_target(zone), adopted_id=options.adopted_id, zone=zone), options.limit)
     if adoption := result.zone_manifests[-1]["spec"].get("adoption"):
         _adopt(zone, adoption, is_new=not existing)
 
     creates_class = len(new_objects) > 1
     zone_class = _parse_new_class(new_objects[0]) if creates_class else await read_zone_class(client, zone)
+    request = replace(request, apex=_complete_apex(request.apex, zone_class)) if request.with_class else request
     header = await _plan_header(client, zone, zone_class, request) if existing else _HeaderPlan({}, [], [], None)
     records = await list_records(client, [zone], request.namespace)
     # In a new Zone, the name servers' addresses become RecordSets too, as they do in printed manifests.
@@ -126,16 +140,28 @@ async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, 
     planned = plan_records(result, editor, prune=options.prune)
 
     skipped = {(each.name, each.type) for each in planned.skipped}
+    deferred = [each for each in result.skipped if each.reason is SkipReason.ZONE_ID and not existing]
     result = replace(
         result,
         record_sets=tuple(
             each for each in result.record_sets if (each["spec"]["name"], each["spec"]["type"]) not in skipped
         ),
-        skipped=(*result.skipped, *planned.skipped),
-        warnings=(*result.warnings, *_header_warnings(zone_class, request)),
+        skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
+        warnings=(*result.warnings, *_header_warnings(zone_class, request, is_new=creates_class)),
     )
     lines = _format_changes(editor.records, planned.changes, old_glue, header)
-    return ImportPlan(zone, new_objects, header.parameters, result, planned, lines)
+    return ImportPlan(zone, new_objects, header.parameters, result, planned, lines, len(deferred))
+
+
+def _complete_apex(apex: Apex, zone_class: ZoneClass | None) -> Apex:
+    """Take from the class what a source without an SOA record or apex NS records does not define."""
+    current = dict(zone_class.spec.parameters or {}) if zone_class else {}
+    parameters = dict(apex.parameters)
+    parameters["nameServers"] = parameters["nameServers"] or current.get("nameServers", [])
+    if apex.serial is None:
+        parameters["soa"] = {**current.get("soa", {}), **parameters["soa"]}
+        parameters |= {"negativeTTL": current["negativeTTL"]} if "negativeTTL" in current else {}
+    return Apex(apex.serial, parameters)
 
 
 def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
@@ -195,7 +221,13 @@ async def _plan_header(
     new = source_header(request.apex, request.domain) if request.with_class else old
     if format_header(new) != format_header(old):
         # None removes a setting that the source does not have. The serial is handled below.
-        soa = {"nsTTL": None, "minimum": None, **request.apex.parameters["soa"], "minSerial": old.soa.min_serial}
+        soa = {
+            "mname": None,
+            "nsTTL": None,
+            "minimum": None,
+            **request.apex.parameters["soa"],
+            "minSerial": old.soa.min_serial,
+        }
         parameters = {**request.apex.parameters, "soa": soa}
         plan = _HeaderPlan(parameters, format_header(old), format_header(new), build_glue(new, zone_class.key))
 
@@ -231,10 +263,14 @@ async def _find_class_obstacle(client: Client, zone: Manifest) -> str | None:
     return None
 
 
-def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest) -> Iterator[str]:
-    """Say so if the zone will not have the source's SOA and NS records."""
+def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_new: bool) -> Iterator[str]:
+    """Say so if the zone will not have the source's SOA and NS records, or probably should not."""
     if request.with_class or zone_class is None or not request.apex.parameters["nameServers"]:
         return
+    servers = request.apex.parameters["nameServers"]
+    if is_new and not any("addresses" in each for each in servers):
+        names = ", ".join(each["name"] for each in servers)
+        yield f"the NS records still name {names}; if those belong to your previous provider, set --name-server"
     header = header_of(zone_class, request.domain)
     with suppress(ZoneImportError):
         if header and format_header(header) == format_header(source_header(request.apex, request.domain)):
@@ -251,7 +287,7 @@ def _format_changes(records: Sequence[Record], changes: Sequence[Change], glue: 
     for change in changes:
         before += change.old.format_lines() if change.old else ()
         after += change.new.format_lines() if change.new else ()
-    return format_diff(before, after)
+    return format_diff(before, after) + [line for each in changes for line in each.format_comment()]
 
 
 def _format_plan(plan: ImportPlan) -> Iterator[str]:
@@ -266,6 +302,8 @@ def _format_plan(plan: ImportPlan) -> Iterator[str]:
         yield f"  the serial is at least {serial} (soa.minSerial of ZoneClass {zone_class})"
     created, deleted = sum(not each.old for each in changes), sum(not each.new for each in changes)
     yield f"Plan: {created:,} to create, {len(changes) - created - deleted:,} to change, {deleted:,} to delete"
+    if plan.deferred:
+        yield f"Then: {pluralize(plan.deferred, 'alias record set')} to create, once the provider has created the zone"
     if plan.records.extra:
         yield f"Kept: {pluralize(len(plan.records.extra), 'record set')} not in the source; --prune deletes them"
 
@@ -309,14 +347,15 @@ def _is_accepted(zone: Manifest | None) -> WaitState:
 
 async def _compare(client: Client, zone: Manifest, result: ZoneImport, request: VerifyRequest) -> int:
     request = replace(request, zone=zone["metadata"]["name"])
-    if not request.servers and zone["spec"]["provider"]["name"] not in (HOSTED, EXTERNAL):
+    if not request.servers and relies_on_delegation(zone["spec"]["provider"]["name"]):
         # During a migration, the delegation still points to the previous provider.
         request = replace(request, servers=tuple(map(parse_server, zone["status"].get("nameServers", ()))))
     comparison = await verify_zone(client, request)
+    style = record_style(zone["spec"]["provider"]["name"])
     rewritten = {
         (owner_fqdn(spec["name"], result.domain), spec["type"])
         for spec in (each["spec"] for each in result.record_sets)
-        if spec.get("options", {}).get("proxied") or (spec["name"], spec["type"]) == (APEX, "CNAME")
+        if style.rewrites_answers(spec)
     }
     notes = [f"{name} {kind} is not verified: the provider rewrites its answers" for name, kind in sorted(rewritten)]
     for warning in (*comparison.warnings, *notes):

@@ -14,7 +14,7 @@ import dns.rdatatype
 import dns.rdtypes.ANY.SOA
 import typer
 
-from controllers.api.group import API_VERSION, GROUP
+from controllers.api.group import API_VERSION, GROUP, VERSION
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.core.providercontract.field import EXPECTED_OBJECT_NAME, is_subdomain
 from controllers.providers.hosted.config import CONTROLLER_NAME, PROVIDER_NAME
@@ -71,7 +71,7 @@ def _readable_name(owner: OwnerName) -> str:
 
 def _sanitize(name: str) -> str:
     """Replace the characters that DNS names allow but object names do not."""
-    return ".".join(re.sub("[_/]", "-", label).strip("-") or "x" for label in name.split("."))
+    return ".".join(re.sub(r"[_/*]|\\[0-9]{3}", "-", label).strip("-") or "x" for label in name.split("."))
 
 
 def _is_reversible(owner: OwnerName, readable: str) -> bool:
@@ -113,7 +113,9 @@ def parse_object_name(text: str, option: str) -> str:
 
 
 def parse_provider_ref(text: str, example: str) -> ProviderRef:
-    """Parse the NAME/VERSION value of `--provider`. Raises typer.BadParameter."""
+    """Parse the value of `--provider`: NAME/VERSION, or a short name such as `hosted`. Raises typer.BadParameter."""
+    if text.isalnum():  # The short name of a built-in provider.
+        text = f"{text}.{GROUP}/{VERSION}"
     name, _, version = text.partition("/")
     if not is_subdomain(name) or not is_subdomain(version):
         message = f"must be a Provider name and version, such as {example}, got {text!r}"
@@ -134,6 +136,13 @@ class Apex:
 
     serial: int | None
     parameters: Mapping[str, Any]
+
+    def with_name_servers(self, entries: Sequence[Mapping[str, Any]]) -> Apex:
+        """Replace the name servers, unless `entries` is empty. The first one becomes the primary in the SOA record."""
+        if not entries:
+            return self
+        soa = {name: value for name, value in self.parameters.get("soa", {}).items() if name != "mname"}
+        return Apex(self.serial, {**self.parameters, "nameServers": list(entries), "soa": soa})
 
 
 def read_apex(zone: ZoneData) -> Apex:
@@ -200,6 +209,8 @@ class ImportTarget:
     """The names and references used in generated manifests.
 
     A namespace of None is omitted. `with_class` also generates the ZoneClass, for the hosted provider only.
+    `name_servers` replace those of the source in that class. `adopted_id` is the provider's ID of an existing zone
+    to adopt. `zone` is the Zone that will receive the records, if it is known.
     """
 
     zone_name: str
@@ -207,6 +218,9 @@ class ImportTarget:
     zone_class: NamespacedRef
     provider: ProviderRef
     with_class: bool = False
+    name_servers: Sequence[Manifest] = ()
+    adopted_id: str | None = None
+    zone: Manifest | None = None
 
 
 def build_zone_manifests(domain: Fqdn, apex: Apex, target: ImportTarget) -> Iterator[Manifest]:

@@ -6,14 +6,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from cli.api.connection import CommandError
-from cli.record.changes import Change, ZoneEditor, options_without_alias
+from cli.record.changes import Change, ZoneEditor, options_for_numeric_ttl, options_without_alias
 from cli.record.glue import Glue
 from cli.record.store import Record
 from cli.zone.importer import ZoneImport
-from cli.zone.sources import UNKNOWN_NAME, SkippedRecordSet, SkipReason
 from controllers.providers.hosted.parameters import ZoneHeader
+from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkippedRecordSet, SkipReason
 from kube.objects import ObjectKey
 from zonemodel.records.rdata import canonical_rdata
+from zonemodel.zonefile.codec import single_line
 
 
 @dataclass(slots=True)
@@ -43,13 +44,18 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Reco
     for manifest in source.record_sets:
         new = Record(manifest, source.domain)
         old = editor.find_served(new.name, new.type)
+        comment = new.comment or None  # Most formats have no comments, so a source without one removes none.
         if old and _is_equal(old, new):
-            if editor.is_own(old):
+            if not editor.is_own(old):
+                continue
+            if comment is None or comment == single_line(old.comment):
                 plan.unchanged.append(old)
+            else:
+                plan.changes.append(Change(old, old.with_comment(comment)))
         elif obstacle := _find_obstacle(editor, new, pruned):
             plan.skipped.append(SkippedRecordSet(new.name, new.type, *obstacle))
         else:
-            plan.changes.append(editor.put(new.name, new.type, _merge_fields(old, new)))
+            plan.changes.append(editor.put(new.name, new.type, _merge_fields(old, new)).with_comment(comment))
     plan.changes += [editor.remove(each) for each in extra if each.key in pruned]
     return plan
 
@@ -57,7 +63,7 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Reco
 def _find_extra(source: ZoneImport, editor: ZoneEditor) -> list[Record]:
     wanted = {(each["spec"]["name"], each["spec"]["type"]) for each in source.record_sets}
     # What the source has but the import cannot express is still wanted, so it is never pruned.
-    wanted |= {(each.name, each.type) for each in source.skipped}
+    wanted |= {(each.name, each.type) for each in source.skipped} | source.signer_sets
     # An unreadable line may not even give its type.
     unreadable = {each.name for each in source.skipped if each.reason is SkipReason.UNREADABLE}
     own = filter(editor.is_own, editor.records)
@@ -71,7 +77,12 @@ def _is_equal(old: Record, new: Record) -> bool:
         return {canonical_rdata(record.type.code, each) for each in record.rdatas}
 
     has_options = options_without_alias(new).items() <= options_without_alias(old).items()
-    return has_options and (old.ttl, old.alias, rdatas(old)) == (new.ttl, new.alias, rdatas(new))
+    return has_options and (old.ttl, _alias(old), rdatas(old)) == (new.ttl, _alias(new), rdatas(new))
+
+
+def _alias(record: Record) -> dict[str, object]:
+    alias = record.manifest["spec"].get("options", {}).get("alias", {})
+    return {**alias, "dnsName": record.alias.removesuffix(".")}
 
 
 def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> tuple[SkipReason, str] | None:
@@ -95,9 +106,7 @@ def _describe_holder(record: Record) -> str:
 def _merge_fields(old: Record | None, new: Record) -> dict[str, object]:
     """Return the spec fields to write. Options that a zone file cannot express, such as proxying, are kept."""
     spec = new.manifest["spec"]
-    options = options_without_alias(old)
-    if new.ttl:
-        options.pop("ttl", None)  # Cloudflare's automatic TTL, which excludes a number.
+    options = options_for_numeric_ttl(old) if new.ttl else options_without_alias(old)
     fields = {name: value for name, value in spec.items() if name not in ("zoneRef", "provider")}
     return fields | {"options": (options | spec.get("options", {})) or None}
 

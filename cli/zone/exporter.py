@@ -2,26 +2,30 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from cli.record.published import assemble_zone, is_generated
 from cli.zone.builder import ApexError, head_from_parameters, head_from_server_names
-from controllers.api.group import GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
+from controllers.api.group import DESCRIPTION, GROUP, HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.config import CONTROLLER_NAME
 from controllers.providers.hosted.parameters import ZoneHeader
 from zonemodel.field import Field, FieldError, require_integer, require_string
 from zonemodel.hosted_zone import HostedRecordSet, HostedZoneSpec, Transfer
-from zonemodel.name import Fqdn, OwnerName, to_wire, validate_domain_name, validate_name_length
+from zonemodel.name import Fqdn, OwnerName, owner_fqdn, to_wire, validate_domain_name, validate_name_length
 from zonemodel.records import MAX_TTL_S, RecordType, validate_body, validate_owner_field, validate_type
 from zonemodel.records.model import CoreValidation, ToggleState
 from zonemodel.rrset import ZoneData
 from zonemodel.snapshot import Snapshot, rrsets
+from zonemodel.zonefile.codec import format_zone_file, with_comment
 
 Manifest = Mapping[str, Any]
 
 _KINDS: Final = frozenset({ZONES.kind, RECORD_SETS.kind, ZONE_CLASSES.kind, HOSTED_ZONES.kind})
+ALIAS_WARNING: Final = "`dns-api zone import` reads the ALIAS lines, but most name servers cannot load them"
+_WORD: Final = re.compile(r"[A-Za-z0-9_.*/\\-]+")
 
 
 class ZoneExportError(ValueError):
@@ -36,15 +40,20 @@ class ExportOptions:
     namespace: str | None = None
     server_names: tuple[str, ...] = ()
     serial: int | None = None
+    aliases: bool = True
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneExport:
-    """An exported zone, with a message for each skipped object."""
+    """An exported zone, with a message for each skipped object. `aliases` are lines for the zone file."""
 
     zone: ZoneData
     record_sets: int
     skipped: tuple[str, ...]
+    aliases: tuple[str, ...] = ()
+
+    def format_file(self) -> str:
+        return format_zone_file(self.zone) + "".join(f"{line}\n" for line in self.aliases)
 
 
 def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: int) -> ZoneExport:
@@ -59,11 +68,17 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
     if is_generated(zone):
         return _export_published(manifests, zone, options)
     header = _find_header(manifests, zone, domain, options)
-    skipped = [line for manifest in manifests if (line := _skip_reason(manifest, zone)) is not None]
-    members = [
-        manifest for manifest in manifests if _belongs_to_zone(manifest, zone) and _skip_reason(manifest, zone) is None
-    ]
+    skipped, members, aliases = [], [], []
+    for manifest in manifests:
+        if reason := _skip_reason(manifest, zone, options):
+            skipped.append(reason)
+        elif _belongs_to_zone(manifest, zone):
+            (aliases if _alias_target(manifest) else members).append(manifest)
     record_sets = _record_sets(members, domain)
+    comments = {
+        (to_wire(owner_fqdn(OwnerName(parsed.name), domain)), parsed.type.code): (_comment(manifest),)
+        for manifest, parsed in zip(members, record_sets, strict=True)
+    }
     snapshot = Snapshot(
         domain,
         _serial(manifests, zone, options, now_s),
@@ -73,7 +88,43 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
         "",
         {"": record_sets},
     )
-    return ZoneExport(ZoneData(to_wire(domain), tuple(rrsets(snapshot))), len(record_sets), tuple(skipped))
+    data = ZoneData(to_wire(domain), tuple(rrsets(snapshot)), comments=comments)
+    return ZoneExport(data, len(record_sets) + len(aliases), tuple(skipped), tuple(_format_aliases(aliases)))
+
+
+def _format_aliases(aliases: Sequence[Manifest]) -> Iterator[str]:
+    """Yield `NAME TTL IN ALIAS TARGET [KEY=VALUE ...]`. A TTL of 0 means that the alias has none of its own."""
+    types: dict[tuple[str, str], list[str]] = {}
+    for manifest in aliases:
+        spec = manifest["spec"]
+        settings = dict(spec["options"]["alias"])
+        target = settings.pop("dnsName").removesuffix(".")
+        pairs = [(name, str(value).lower() if isinstance(value, bool) else value) for name, value in settings.items()]
+        words = [
+            spec.get("name"),
+            spec.get("type"),
+            spec.get("ttl", 0),
+            target,
+            *(each for pair in pairs for each in pair),
+        ]
+        if not all(each == "@" or _WORD.fullmatch(str(each)) for each in words):
+            raise ZoneExportError(
+                f"{_label(manifest)}: the alias has a name or setting that a zone file cannot contain"
+            )
+        line = f"{spec['name']} {spec.get('ttl', 0)} IN ALIAS {target}."
+        line += "".join(f" {name}={value}" for name, value in sorted(pairs))
+        types.setdefault((line, _comment(manifest)), []).append(spec["type"])
+    for (line, comment), kinds in sorted(types.items()):
+        # Like other tools, we read a plain ALIAS as both A and AAAA.
+        yield with_comment(f"{line} type={kinds[0]}" if len(kinds) == 1 else line, comment)
+
+
+def _alias_target(manifest: Manifest) -> str:
+    return _text(manifest, "spec.options.alias.dnsName")
+
+
+def _comment(manifest: Manifest) -> str:
+    return Field("", manifest).at("metadata.annotations").child(DESCRIPTION).text or ""
 
 
 def _export_published(manifests: Sequence[Manifest], zone: Manifest, options: ExportOptions) -> ZoneExport:
@@ -180,7 +231,7 @@ def _validation_toggle(validation: CoreValidation) -> ToggleState:
     return ToggleState.OFF if validation is CoreValidation.FORBID_TXT_NON_PRINTABLE_ASCII else ToggleState.ON
 
 
-def _skip_reason(manifest: Manifest, zone: Manifest) -> str | None:
+def _skip_reason(manifest: Manifest, zone: Manifest, options: ExportOptions) -> str | None:
     """Return the reason to report for skipping an object, if any."""
     kind = str(manifest.get("kind"))
     if kind not in _KINDS:
@@ -191,8 +242,8 @@ def _skip_reason(manifest: Manifest, zone: Manifest) -> str | None:
         return f"{_label(manifest)}: belongs to the Zone {_text(manifest, 'spec.zoneRef.name')}"
     if _text(manifest, "metadata.deletionTimestamp"):
         return f"{_label(manifest)}: is being deleted"
-    if target := _text(manifest, "spec.options.alias.dnsName"):
-        return f"{_label(manifest)}: a zone file cannot express its alias to {target}"
+    if (target := _alias_target(manifest)) and not options.aliases:
+        return f"{_label(manifest)}: a standard zone file cannot express its alias to {target}"
     for each in Field("", manifest).at("status.conditions").items():
         if each.child("type").text == "Accepted" and each.child("status").text == "False":
             return f"{_label(manifest)}: not accepted, {each.child('reason').text}"

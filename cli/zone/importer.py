@@ -12,6 +12,8 @@ import dns.name
 import dns.rdatatype
 import yaml
 
+from cli.providers import find_registration
+from cli.record.occlusion import OcclusionIndex
 from cli.zone.builder import (
     Apex,
     ImportTarget,
@@ -21,7 +23,7 @@ from cli.zone.builder import (
     build_zone_manifests,
     read_apex,
 )
-from cli.zone.sources import Alias, SkippedRecordSet, SkipReason, SourceZone, cloudflare_fields
+from controllers.api.group import DESCRIPTION
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.provider import parse_provider
 from controllers.api.zone import parse_zone
@@ -29,58 +31,40 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.owner import PairRules, validate_cname_exclusivity
 from controllers.core.providercontract.contract import Contract, ContractCache
 from controllers.core.webhook.claims import validate_record_set
-from controllers.providers.cloudflare.codec import AUTO_TTL
-from controllers.providers.cloudflare.contract import MAX_TTL_S, MIN_TTL_S
-from controllers.providers.cloudflare.registration import CLOUDFLARE
+from controllers.core.webhook.mistakes import record_set_warnings
 from controllers.providers.external.registration import EXTERNAL
 from controllers.providers.registration import ProviderRegistration
-from controllers.registry import REGISTRATIONS
+from controllers.providers.shared.record_style import (
+    AliasRequest,
+    UnsupportedAliasError,
+    ZoneIdRequiredError,
+)
+from controllers.providers.shared.source_zone import (
+    ADDRESS_TYPES,
+    Alias,
+    SetKey,
+    SkippedRecordSet,
+    SkipReason,
+    SourceZone,
+    type_name,
+)
 from kube.text import pluralize
 from ownership.naming import is_ownership_name
 from zonemodel import rdtype
 from zonemodel.field import FieldError
-from zonemodel.name import APEX, Fqdn, OwnerName, WireName, validate_domain_name
+from zonemodel.name import APEX, Fqdn, OwnerName, validate_domain_name
 from zonemodel.records import RecordType, decode_body, decode_rrset
 from zonemodel.records.model import name_text
 from zonemodel.rrset import RRset, ZoneData
+from zonemodel.zonefile.codec import single_line
 
-_DNAME: Final = 39
-_DS: Final = 43
-_ADDRESS_TYPES: Final = frozenset({RecordType.A.code, RecordType.AAAA.code})
-_PARENT_SIDE_TYPES: Final = frozenset({RecordType.NS.code, _DS})
-
-
-class OcclusionIndex:
-    """An index of the zone cuts and DNAMEs that occlude other records (RFC 1034 section 4.2.1, RFC 6672)."""
-
-    def __init__(self, zone: ZoneData) -> None:
-        delegations = [each for each in zone.rrsets if each.rdtype == RecordType.NS.code]
-        self._apex = zone.origin
-        self._cuts = {each.owner for each in delegations} - {zone.origin}
-        self._dnames = {each.owner for each in zone.rrsets if each.rdtype == _DNAME}
-        self._servers = {rdata.lower() for each in delegations for rdata in each.rdatas}
-
-    def find_occlusion(self, rrset: RRset) -> str | None:
-        """Describe what occludes an RRset, or return None if it is visible or is glue."""
-        glue = rrset.rdtype in _ADDRESS_TYPES and rrset.owner in self._servers
-        for ancestor in _ancestors(rrset.owner, self._apex):
-            if ancestor in self._dnames:
-                return f"below the DNAME of {name_text(ancestor)}"
-            if ancestor in self._cuts and not glue:
-                return f"below the delegation of {name_text(ancestor)}"
-        if rrset.owner in self._cuts and rrset.rdtype not in _PARENT_SIDE_TYPES and not glue:
-            return f"at the delegation of {name_text(rrset.owner)}"
-        return None
-
-
-def _ancestors(owner: WireName, apex: WireName) -> list[WireName]:
-    """Return the names above `owner` up to the apex, the nearest first."""
-    names = []
-    name = owner
-    while name != apex:
-        name = WireName(name[1 + name[0] :])
-        names.append(name)
-    return names
+_SIGNER_TYPES: Final = frozenset(map(dns.rdatatype.from_text, ("RRSIG", "NSEC", "NSEC3", "NSEC3PARAM")))
+_BIND_SIGNING_STATE: Final = 65534
+_APEX_SIGNER_TYPES: Final = frozenset(
+    {rdtype.DNSKEY, rdtype.CDS, rdtype.CDNSKEY, dns.rdatatype.ZONEMD, _BIND_SIGNING_STATE}
+)
+"""The types that belong to the signer in a signed zone, and are ordinary data otherwise."""
+_PLACEHOLDER_SERVER: Final = "localhost"
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +78,11 @@ class ChangedRecordSet:
 
 @dataclass(frozen=True, slots=True)
 class ZoneImport:
-    """The result of an import. `over_limit` counts valid record sets that were omitted because of the limit."""
+    """The result of an import. `over_limit` counts valid record sets that were omitted because of the limit.
+
+    `signer_sets` are the names and types that were left out because signing generates them. For `assumptions`, see
+    `SourceZone`.
+    """
 
     domain: Fqdn
     zone_manifests: tuple[Manifest, ...]
@@ -104,6 +92,8 @@ class ZoneImport:
     changed: tuple[ChangedRecordSet, ...]
     warnings: tuple[str, ...]
     over_limit: int
+    assumptions: tuple[str, ...] = ()
+    signer_sets: frozenset[tuple[str, str]] = frozenset()
 
     @property
     def manifests(self) -> tuple[Manifest, ...]:
@@ -112,8 +102,8 @@ class ZoneImport:
 
     @property
     def is_exact(self) -> bool:
-        """Whether no record set was skipped or changed."""
-        return not (self.skipped or self.changed)
+        """Whether no record set was skipped or changed, and nothing was guessed."""
+        return not (self.skipped or self.changed or self.assumptions)
 
 
 def zone_domain(zone: SourceZone) -> Fqdn:
@@ -150,35 +140,59 @@ class _Importer:
         self._skipped = list(source.skipped)
         self._warnings = list(source.warnings)
         self._changed: list[ChangedRecordSet] = []
-        provider = next((each for each in REGISTRATIONS if each.binding.provider_name == target.provider.name), None)
+        provider = find_registration(target.provider.name)
         if provider is None:
             self._warnings.append(f"{target.provider.name} is not built in, so its own rules are not checked")
         self._provider = provider or EXTERNAL
+        self._style = self._provider.records
         self._contract = _load_contract(self._provider, target.provider if provider else EXTERNAL.binding.provider)
-        self._same_provider = self._provider is source.provider
+        self._same_provider = target.provider.name == source.provider
+        self._adopted_id = target.adopted_id or (source.zone_id if self._same_provider else None)
+        self._apex = self._read_apex()
+        self._zone_manifests = self._build_zone_manifests()
+
+    def _read_apex(self) -> Apex:
+        apex = read_apex(self._data).with_name_servers(self._target.name_servers)
+        if self._target.with_class and not apex.parameters["nameServers"]:
+            self._warnings.append(
+                f"the source has no apex NS records, so the ZoneClass names {_PLACEHOLDER_SERVER}; set --name-server"
+            )
+            return Apex(apex.serial, {**apex.parameters, "nameServers": [{"name": _PLACEHOLDER_SERVER}]})
+        return apex
+
+    def _build_zone_manifests(self) -> tuple[Manifest, ...]:
+        manifests = tuple(build_zone_manifests(self._domain, self._apex, self._target))
+        if self._target.adopted_id and not self._provider.record_adoption:
+            raise ZoneImportError(f"{self._target.provider.name} cannot adopt the records of a file; omit --adopt-zone")
+        if self._adopted_id and self._provider.zone_adoption_key:
+            manifests[-1]["spec"]["adoption"] = {self._provider.zone_adoption_key: self._adopted_id}
+        return manifests
 
     def run(self, limit: int | None) -> ZoneImport:
-        source, apex = self._source, read_apex(self._data)
-        zone_manifests = tuple(build_zone_manifests(self._domain, apex, self._target))
-        if self._same_provider and source.zone_id:
-            zone_manifests[-1]["spec"]["adoption"] = {self._provider.zone_adoption_key: source.zone_id}
-        if any(each.rdtype == rdtype.RRSIG for each in source.rrsets):
+        source = self._source
+        rrsets, signatures = _split_signer_data(self._data)
+        if signatures:
             self._warnings.append(
                 "signatures are not imported; use `dns-api dnssec import`, or remove the parent's DS records before you switch"
             )
-        converted = [*map(self._convert_rrset, source.rrsets), *map(self._convert_alias, source.aliases)]
-        importable = self._drop_conflicts([each for each in converted if each], zone_manifests[-1])
+        converted = [*map(self._convert_rrset, rrsets), *map(self._convert_alias, source.aliases)]
+        importable = self._drop_conflicts([each for each in converted if each], self._zone_manifests[-1])
         imported = importable[:limit]
+        for each in imported:
+            subject = "{name} {type}".format_map(each["spec"])
+            self._warnings += (f"{subject}: {warning}" for warning in record_set_warnings(each, self._domain))
         keys = {(each["spec"]["name"], each["spec"]["type"]) for each in imported}
         return ZoneImport(
             self._domain,
-            zone_manifests,
+            self._zone_manifests,
             tuple(imported),
-            apex,
+            self._apex,
             tuple(dict.fromkeys(self._skipped)),
             tuple(each for each in dict.fromkeys(self._changed) if (each.name, each.type) in keys),
-            tuple(self._warnings),
+            tuple(dict.fromkeys(self._warnings)),
             len(importable) - len(imported),
+            tuple(source.assumptions),
+            frozenset((source.relative(each.owner), type_name(each.rdtype)) for each in signatures),
         )
 
     def _skip(self, owner: str, kind: str, reason: SkipReason, detail: str) -> None:
@@ -188,10 +202,9 @@ class _Importer:
         owner, kind = self._source.relative(rrset.owner), RecordType.from_code(rrset.rdtype)
         if owner == APEX and rrset.rdtype in (rdtype.SOA, rdtype.NS):
             return None
-        is_key = owner == APEX and rrset.rdtype in (rdtype.DNSKEY, rdtype.CDS, rdtype.CDNSKEY)
-        if kind is None or (is_key and any(each.rdtype == rdtype.RRSIG for each in self._source.rrsets)):
-            text = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(rrset.rdtype))
-            self._skip(owner, text, SkipReason.TYPE, "a RecordSet cannot declare obsolete or signer-generated records")
+        if kind is None:
+            detail = "a RecordSet cannot declare obsolete or signer-generated records"
+            self._skip(owner, type_name(rrset.rdtype), SkipReason.TYPE, detail)
             return None
         try:
             body = decode_rrset(kind, rrset.rdatas)
@@ -203,48 +216,88 @@ class _Importer:
                 body = {"txt": decode_body(kind, rrset.rdatas)}
                 detail = "strings will be split every 255 bytes; the concatenated value is unchanged"
                 self._changed.append(ChangedRecordSet(owner, kind, detail))
-        return self._admit(rrset, kind, body)
+        return self._admit(rrset, kind, {"ttl": rrset.ttl_s, **body}, kind)
 
     def _convert_alias(self, alias: Alias) -> Manifest | None:
-        rrset = RRset(alias.owner, alias.type.code, alias.ttl_s, ())
-        if self._provider is not CLOUDFLARE:
-            return self._admit(rrset, alias.type, {"options": {"alias": {"dnsName": f"{alias.target}."}}})
-        if (owner := self._source.relative(alias.owner)) != APEX:
-            self._changed.append(ChangedRecordSet(owner, "CNAME", "the alias becomes a CNAME"))
-        return self._admit(rrset, RecordType.CNAME, {"cname": {"target": alias.target}})
+        if alias.type not in ADDRESS_TYPES:
+            return self._copy_target(alias)
+        owner, zone = self._source.relative(alias.owner), self._target.zone or self._zone_manifests[-1]
+        if self._adopted_id:
+            zone = {**zone, "spec": {**zone["spec"], **self._zone_manifests[-1]["spec"]}}
+        try:
+            fields = self._style.build_alias(AliasRequest(alias.type, alias.target, alias.ttl_s, zone, alias.settings))
+        except UnsupportedAliasError as error:
+            reason = SkipReason.ZONE_ID if isinstance(error, ZoneIdRequiredError) else SkipReason.ALIAS
+            self._skip(owner, alias.type, reason, str(error))
+            return None
+        kind = RecordType(fields.pop("type"))
+        if kind is not alias.type and owner != APEX:
+            self._changed.append(ChangedRecordSet(owner, kind, f"the alias becomes a {kind}"))
+        kept = fields.get("options", {}).get("alias", {})
+        if dropped := [name for name, value in alias.settings.items() if value is True and name not in kept]:
+            self._warnings.append(f"{owner} {kind}: alias settings not imported: {', '.join(dropped)}")
+        # A source that stores an alias as a flattened CNAME has its settings there.
+        key = alias.owner, alias.type
+        source_type = (
+            alias.type if key in self._source.comments or key in self._source.provider_fields else RecordType.CNAME
+        )
+        return self._admit(RRset(alias.owner, alias.type.code, 0, ()), kind, fields, source_type)
 
-    def _admit(self, rrset: RRset, kind: RecordType, body: Mapping[str, Any]) -> Manifest | None:
-        owner = self._source.relative(rrset.owner)
-        fields = {"ttl": rrset.ttl_s, **body, **self._provider_fields(rrset, owner, kind)}
-        target = self._target
+    def _copy_target(self, alias: Alias) -> Manifest | None:
+        """Replace an alias of a type other than A and AAAA with the records that it stands for."""
+        owner = self._source.relative(alias.owner)
+        for each in self._source.rrsets:
+            if each.rdtype == alias.type.code and name_text(each.owner) == alias.target:
+                self._changed.append(ChangedRecordSet(owner, alias.type, f"the alias becomes a copy of {alias.target}"))
+                return self._convert_rrset(RRset(alias.owner, each.rdtype, each.ttl_s, each.rdatas))
+        self._skip(
+            owner, alias.type, SkipReason.ALIAS, f"the zone has no {alias.type} records at {alias.target} to copy"
+        )
+        return None
+
+    def _admit(
+        self, rrset: RRset, kind: RecordType, fields: Mapping[str, Any], source_type: RecordType
+    ) -> Manifest | None:
+        """Build a RecordSet, unless admission would reject it. The source has its settings under `source_type`."""
+        owner, target = self._source.relative(rrset.owner), self._target
+        fields = self._adapt(owner, kind, fields, (rrset.owner, source_type))
         manifest = build_record_set(owner, kind, fields, target.zone_name, target.namespace, target.provider)
+        if comment := single_line(self._source.comments.get((rrset.owner, source_type), "")):
+            manifest["metadata"]["annotations"] = {DESCRIPTION: comment}
         if occlusion := self._occlusions.find_occlusion(rrset):
             self._skip(owner, kind, SkipReason.OCCLUDED, occlusion)
         elif is_ownership_name(Fqdn(f"{owner}.{self._domain}"), self._domain):
             self._skip(owner, kind, SkipReason.UNMANAGED, "the name is reserved for ownership records")
         elif errors := validate_record_set(manifest, None, self._contract, self._domain):
-            reason = SkipReason.ALIAS if "options" in body else _skip_reason(errors[0], owner, kind)
+            reason = _skip_reason(errors[0], owner, kind) if rrset.rdatas else SkipReason.ALIAS
             self._skip(owner, kind, reason, str(errors[0]))
         else:
             return manifest
         return None
 
-    def _provider_fields(self, rrset: RRset, owner: OwnerName, kind: RecordType) -> Mapping[str, Any]:
-        known = self._source.provider_fields
-        # Cloudflare represents an alias, which has no rdata, as a CNAME.
-        fields = known.get((rrset.owner, kind)) or ({} if rrset.rdatas else known.get((rrset.owner, "CNAME"), {}))
-        if fields and self._same_provider:
-            return fields
-        if fields.get("options", {}).get("proxied"):
-            self._changed.append(ChangedRecordSet(owner, kind, "no longer proxied, so the origin becomes public"))
-        if self._provider is not CLOUDFLARE:
-            return {}
-        if rrset.ttl_s == AUTO_TTL:
-            return cloudflare_fields(auto_ttl=True)
-        ttl_s = min(max(rrset.ttl_s, MIN_TTL_S), MAX_TTL_S)
-        if ttl_s != rrset.ttl_s:
-            self._changed.append(ChangedRecordSet(owner, kind, f"TTL {rrset.ttl_s} becomes {ttl_s}"))
-        return {"ttl": ttl_s}
+    def _adapt(self, owner: OwnerName, kind: RecordType, fields: Mapping[str, Any], key: SetKey) -> dict[str, Any]:
+        """Add the source's settings if they are meant for this provider, and otherwise report their loss."""
+        adapted, specific = dict(fields), self._source.provider_fields.get(key, {})
+        if self._same_provider:
+            adapted |= specific
+        elif loss := self._source.losses.get(key):
+            self._changed.append(ChangedRecordSet(owner, kind, loss))
+        elif dropped := sorted(specific.get("options", {}).keys() - {"ttl"}):
+            self._warnings.append(
+                f"{owner} {kind}: options of {self._source.provider} not imported: {', '.join(dropped)}"
+            )
+        if self._adopted_id and self._provider.record_adoption:
+            adapted["adoption"] = dict(self._provider.record_adoption)
+
+        ttl_s, style = adapted.get("ttl"), self._style
+        if ttl_s is None:
+            return adapted
+        if ttl_s == style.automatic_ttl_s:
+            return adapted | {"ttl": None, "options": {**adapted.get("options", {}), **style.automatic_ttl_options}}
+        allowed_s = min(max(ttl_s, style.min_ttl_s), style.max_ttl_s)
+        if allowed_s != ttl_s:
+            self._changed.append(ChangedRecordSet(owner, kind, f"TTL {ttl_s} becomes {allowed_s}"))
+        return adapted | {"ttl": allowed_s}
 
     def _drop_conflicts(self, manifests: Sequence[Manifest], zone: Manifest) -> list[Manifest]:
         """Apply the rules for record sets that share a name. Delegations win and CNAMEs lose."""
@@ -267,6 +320,19 @@ class _Importer:
         return [each for each in manifests if any(each is kept for kept in by_name[each["spec"]["name"]])]
 
 
+def _split_signer_data(zone: ZoneData) -> tuple[list[RRset], list[RRset]]:
+    """Return the record sets that people maintain, and those that were generated by signing the zone."""
+    is_signed = any(each.rdtype == rdtype.RRSIG for each in zone.rrsets)
+    data, generated = [], []
+    for rrset in zone.rrsets:
+        is_apex_state = is_signed and rrset.owner == zone.origin and rrset.rdtype in _APEX_SIGNER_TYPES
+        if rrset.rdtype in _SIGNER_TYPES or is_apex_state:
+            generated.append(rrset)
+        else:
+            data.append(rrset)
+    return data, generated
+
+
 def _unit_item(manifest: Manifest) -> UnitRecordSet:
     claim = {"recordSetNamespace": "default", "recordSetName": manifest["metadata"]["name"], "observedGeneration": 1}
     return UnitRecordSet.model_validate({**manifest["spec"], **claim})
@@ -284,7 +350,7 @@ def _skip_reason(field_error: FieldError, owner: OwnerName, record_type: RecordT
 
 def format_problems(result: ZoneImport) -> Iterator[str]:
     """Yield one line per warning and per skipped or changed record set."""
-    yield from (f"warning: {each}" for each in result.warnings)
+    yield from (f"warning: {each}" for each in (*result.assumptions, *result.warnings))
     yield from (f"skipped: {each.name} {each.type}: {each.reason}; {each.detail}" for each in result.skipped)
     yield from (f"changed: {each.name} {each.type}: {each.detail}" for each in result.changed)
 

@@ -176,7 +176,13 @@ def _build_with_unreadable_class(request: ZoneRequest) -> list[Manifest]:
 
 
 async def _build_with_imported_class(client: Client, request: ZoneRequest) -> list[Manifest]:
-    manifests = _build(request, request.class_key, request.provider or BINDING.provider, dict(request.apex.parameters))
+    parameters = dict(request.apex.parameters)
+    if not parameters["nameServers"]:
+        classes = (await client.list(ZONE_CLASSES, namespace=request.namespace)).items
+        parameters["nameServers"] = await _default_name_servers(
+            client, request.domain, list(map(parse_zone_class, classes))
+        )
+    manifests = _build(request, request.class_key, request.provider or BINDING.provider, parameters)
     try:
         await client.get(ZONE_CLASSES, **request.class_key._asdict())
     except NotFound:
@@ -191,7 +197,7 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
         raise CommandError(f"{problem}; create one, or set --zone-class NAMESPACE/NAME")
     if request.apex.parameters["nameServers"]:
         return _build(request, request.class_key, BINDING.provider, dict(request.apex.parameters))
-    servers = [_parse_name_server(each, request.domain) for each in request.name_servers]
+    servers = [parse_name_server(each, request.domain) for each in request.name_servers]
     if not servers and request.catalog:
         raise CommandError("a catalog lists the zones of a ZoneClass; set --zone-class, or --name-server for a new one")
     if not servers:
@@ -276,7 +282,7 @@ def _parameters(zone_class: ZoneClass) -> dict[str, Any]:
     return dict(zone_class.spec.parameters or {})
 
 
-def _parse_name_server(text: str, domain: str) -> Manifest:
+def parse_name_server(text: str, domain: str) -> Manifest:
     name, _, addresses = text.partition("=")
     if not addresses and is_at_or_below(parse_name(name), domain):
         raise CommandError(f"the name server {name} is inside the zone, so it needs an address: {name}=ADDRESS")

@@ -1,297 +1,223 @@
-"""Readers for zone files, octoDNS files and live cloud zones."""
+"""Reading the zones in a file or directory, whose format is recognized from its content."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from enum import StrEnum
 from pathlib import Path
 from typing import Any, Final
 
-import dns.exception
-import dns.name
-import yaml
-
+from cli.api.connection import CommandError
+from cli.record.values import parse_name
 from cli.zone.builder import ZoneImportError
-from controllers.providers.cloudflare import codec as cloudflare
-from controllers.providers.cloudflare.registration import CLOUDFLARE
-from controllers.providers.registration import ProviderRegistration
-from controllers.providers.route53 import codec as route53
-from controllers.providers.route53.registration import ROUTE53
-from zonemodel import rdtype
-from zonemodel.name import OwnerName, WireName, is_within
-from zonemodel.records import RecordType
-from zonemodel.records.rdata import parse_rdata
-from zonemodel.records.txt import split_strings
-from zonemodel.rrset import RRset, ZoneData
-from zonemodel.zonefile.codec import read_zone_file
-from zonemodel.zonefile.reader import Location, UnparsedRecord, parse_origin
+from cli.zone.formats import clouds, dnscontrol, octodns
+from cli.zone.formats.documents import load_json, load_yaml
+from cli.zone.formats.master_file import read_master_text
+from cli.zone.formats.octodns_config import Configuration, is_configuration
+from controllers.providers.shared.source_zone import SourceZone
+from zonemodel.name import validate_domain_name
+from zonemodel.records.model import name_text
+from zonemodel.zonefile.reader import NO_ORIGIN, ZoneFileError, read_file
 
-ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
-_ALIAS_TTL_S: Final = 60
-_CLOUDFLARE_AUTO_TTL_S: Final = 300
-_OCTODNS_TTL_S: Final = 3600
-
-
-UNKNOWN_NAME: Final = "(no name)"
-"""The name of a skipped record whose owner name is unreadable."""
-
-
-class SkipReason(StrEnum):
-    TYPE = "unsupported record type"
-    UNREADABLE = "unreadable record"
-    OCCLUDED = "occluded by a delegation or DNAME"
-    NAME = "unsupported owner name"
-    WILDCARD_DELEGATION = "NS at a wildcard"
-    APEX_CNAME = "CNAME at the apex"
-    CONFLICT = "conflict with other data"
-    TTL = "unsupported TTL"
-    VALUE = "unsupported value"
-    ALIAS = "alias that the provider does not support"
-    UNMANAGED = "managed by another writer"
-
-
-@dataclass(frozen=True, slots=True)
-class SkippedRecordSet:
-    name: str
-    type: str
-    reason: SkipReason
-    detail: str
-
-
-@dataclass(frozen=True, slots=True)
-class Alias:
-    owner: WireName
-    type: RecordType
-    ttl_s: int
-    target: str
+_YAML_SUFFIXES: Final = (".yaml", ".yml")
+_YAML_START: Final = re.compile(r"^(---|kind: dns#resourceRecordSet|ResourceRecordSets:)\s*$", re.MULTILINE)
+_JSON_START: Final = re.compile(r"^(\[\s*\{|\{)", re.MULTILINE)
+_INCLUDE: Final = re.compile(r'^\$INCLUDE\s+"?([^\s";]+)', re.MULTILINE | re.IGNORECASE)
+_NOT_A_ZONE: Final = re.compile(
+    r"\.(jnl|jbk|key|keys|private|state|conf|md|sh|py|bak|orig)$|~$|^(dsset-|named\.conf|README|LICENSE|Makefile)"
+)
+_ZONE_FILE_NAME: Final = re.compile(r"(?:db\.)?(.*?)(?:\.(?:zone|db|txt|hosts|dns))?(?:\.signed)?\.?")
+_MALFORMED: Final = (KeyError, TypeError, ValueError, AttributeError, re.error)
+"""What a reader raises if a document has an unexpected shape."""
 
 
 @dataclass(slots=True)
-class SourceZone:
-    """The contents of a source, which may lack an SOA record.
+class FoundZones:
+    """The result of reading. Each of `errors` stands for a zone or file that is lost, and `notes` for no data."""
 
-    `zone_id` and the RecordSet fields in `provider_fields` apply only if the import targets `provider`.
+    zones: list[SourceZone] = field(default_factory=list)
+    errors: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+
+def read_zones(path: Path, origin: str | None = None, default_ttl_s: int | None = None) -> FoundZones:
+    """Read every zone in a file or directory. An unreadable zone does not affect the others.
+
+    `origin` names the zone of a file that does not name it, and otherwise selects one zone.
+    `default_ttl_s` is for octoDNS zones that are read without their configuration.
     """
+    reader = _Reader(default_ttl_s, origin)
+    with reader.report_errors(str(path)):
+        if path.is_dir():
+            reader.read_directory(path)
+        else:
+            reader.read_file(path, origin)
+    found = reader.found
+    if origin:
+        _select(found, origin, path)
+    _drop_ambiguous(found)
+    if not found.zones and not found.errors:
+        found.errors.append(f"{path} contains no zones")
+    return found
 
-    origin: WireName
-    rrsets: list[RRset] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
-    aliases: list[Alias] = field(default_factory=list)
-    skipped: list[SkippedRecordSet] = field(default_factory=list)
-    provider: ProviderRegistration | None = None
-    zone_id: str | None = None
-    provider_fields: dict[tuple[WireName, str], dict[str, Any]] = field(default_factory=dict)
 
-    @classmethod
-    def from_zone(cls, zone: ZoneData, unparsed: Iterable[UnparsedRecord] = ()) -> SourceZone:
-        source = cls(zone.origin, list(zone.rrsets), list(zone.warnings))
-        for record in unparsed:
-            with source.skip_on_error(source.relative(record.owner) if record.owner else UNKNOWN_NAME, record.type):
-                is_alias = record.type in ("ALIAS", "ANAME") and len(record.fields) == 1
-                if not is_alias or not record.owner or not is_within(record.owner, source.origin):
-                    raise record.error
-                target = dns.name.from_text(record.fields[0], record.origin)
-                source.add_alias(record.owner, record.ttl_s or _ALIAS_TTL_S, target)
-        return source
+def _select(found: FoundZones, origin: str, path: Path) -> None:
+    domain, has_view, view = origin.partition("!")
+    selected = [each for each in found.zones if name_text(each.origin) == parse_name(domain)]
+    if has_view:
+        selected = [each for each in selected if each.view == view]
+    if selected:
+        found.errors = []  # They concern other zones.
+    elif found.zones:
+        found.errors.append(f"{path} has no zone {origin}; it has {', '.join(each.label for each in found.zones)}")
+    found.zones = selected
 
-    def relative(self, owner: WireName) -> OwnerName:
-        return OwnerName(_name(owner).relativize(_name(self.origin)).to_text())
 
-    def parse_owner(self, text: str) -> WireName:
-        """Parse a relative or absolute name in the zone. Raises ValueError or DNSException."""
-        owner = WireName(dns.name.from_text(text or "@", _name(self.origin)).to_digestable())
-        if not is_within(owner, self.origin):
-            raise ValueError("the name is outside the zone")
-        return owner
+def _drop_ambiguous(found: FoundZones) -> None:
+    for origin, count in Counter(each.origin for each in found.zones).items():
+        if count == 1:
+            continue
+        views = [f"{name_text(origin)}!{each.view}" for each in found.zones if each.origin == origin]
+        fix = f"choose one of {', '.join(views)} with --origin" if len(set(views)) > 1 else "import one file at a time"
+        found.errors.append(f"the zone {name_text(origin)} is defined {count} times; {fix}")
+        found.zones = [each for each in found.zones if each.origin != origin]
 
-    def add(self, owner: WireName, code: int, ttl_s: int, rdatas: Iterable[bytes]) -> None:
-        unique = tuple(sorted(set(rdatas)))
-        if not unique or (code == rdtype.CNAME and len(unique) > 1):
-            raise ValueError(f"the record set cannot have {len(unique)} values")
-        self.rrsets.append(RRset(owner, code, ttl_s, unique))
 
-    def add_alias(
-        self, owner: WireName, ttl_s: int, target: dns.name.Name, types: Iterable[RecordType] = ADDRESS_TYPES
-    ) -> None:
-        self.aliases += (Alias(owner, each, ttl_s, target.to_text(omit_final_dot=True).lower()) for each in types)
+class _Reader:
+    def __init__(self, default_ttl_s: int | None, selected: str | None) -> None:
+        self.found = FoundZones()
+        self._octodns = octodns.YamlSettings(default_ttl_s)
+        self._selected = selected
 
     @contextmanager
-    def skip_on_error(self, name: str, kind: str) -> Iterator[None]:
+    def report_errors(self, subject: str) -> Iterator[None]:
         try:
             yield
-        except (ValueError, TypeError, KeyError, dns.exception.DNSException) as error:
-            detail = f"the field {error} is missing" if isinstance(error, KeyError) else str(error)
-            self.skipped.append(SkippedRecordSet(name, kind, SkipReason.UNREADABLE, detail))
+        except ZoneFileError as error:
+            self.found.errors.append(str(error))
+        except (ZoneImportError, CommandError, OSError) as error:
+            self.found.errors.append(str(error) if subject in str(error) else f"{subject}: {error}")
+        except _MALFORMED as error:
+            self.found.errors.append(f"{subject}: the file has an unexpected structure: {error!r}")
+
+    def read_file(self, path: Path, origin: str | None) -> None:
+        text = read_file(path, str(path))
+        if path.suffix in _YAML_SUFFIXES or _YAML_START.search(text):
+            self._read_documents(path, load_yaml(path), origin, is_yaml=True)
+        elif start := _JSON_START.search(text):  # DNSControl prints its warnings first.
+            self._read_documents(path, load_json(text[start.start() :], str(path)), origin, is_yaml=False)
+        else:
+            self.found.zones.append(read_master_text(text, origin, str(path), path.parent))
+
+    def _read_documents(self, path: Path, documents: Sequence[Any], origin: str | None, *, is_yaml: bool) -> None:
+        first = documents[0] if documents else {}
+        items = first if isinstance(first, list) else documents
+        if isinstance(first, dict) and "ResourceRecordSets" in first:
+            self.found.zones.append(clouds.read_route53(documents, origin))
+        elif _has_field(items, "ResourceRecords"):  # The result of `--query ResourceRecordSets`.
+            self.found.zones.append(clouds.read_route53([{"ResourceRecordSets": items}], origin))
+        elif _is_google_list(items):
+            self.found.zones.append(clouds.read_google(items, origin))
+        elif is_configuration(first):
+            self._read_configuration(Configuration(path, first))
+        elif is_yaml:
+            entries = octodns.read_entries(path, self._octodns)
+            self.found.zones.append(octodns.build_zone(origin or path.stem, entries))
+        elif "domains" in first:
+            for domain in first["domains"] or ():
+                with self.report_errors(f"{path}: {domain['name']}"):
+                    self.found.zones.append(dnscontrol.read_domain(domain))
+        else:
+            raise ZoneImportError("expected the JSON output of the AWS CLI, gcloud or `dnscontrol print-ir`")
+
+    def _read_configuration(self, configuration: Configuration) -> None:
+        if self._octodns.default_ttl_s is not None:
+            raise ZoneImportError("the configuration determines the default TTL; omit --default-ttl")
+        for domain in configuration.domains:
+            with self.report_errors(f"zone {domain}"):
+                self.found.zones.append(configuration.read_zone(domain))
+
+    def read_directory(self, directory: Path) -> None:
+        if _is_split_zone(directory):
+            self._read_split_zone(directory, self._selected or directory.name)
+            return
+        paths = sorted(each for each in directory.iterdir() if not each.name.startswith("."))
+        configurations = list(filter(_is_configuration_file, paths))
+        if len(configurations) > 1:
+            raise ZoneImportError(f"there are several octoDNS configurations; name one, such as {configurations[0]}")
+        if configurations:
+            self.read_file(configurations[0], None)
+            return
+
+        included = {each for path in paths for each in _included_files(path)}
+        for path in paths:
+            with self.report_errors(str(path)):
+                if path.resolve() not in included:
+                    self._read_entry(path)
+
+    def _read_entry(self, path: Path) -> None:
+        if _is_split_zone(path):
+            self._read_split_zone(path, path.name)
+        elif not path.is_file() or _NOT_A_ZONE.search(path.name):
+            self.found.notes.append(f"{path} is not read, because it does not look like a zone file")
+        else:
+            self._read_file_named_after_zone(path)
+
+    def _read_file_named_after_zone(self, path: Path) -> None:
+        """Read a file that may rely on a name server's configuration for its origin."""
+        try:
+            self.read_file(path, None)
+        except ZoneFileError as error:
+            origin = origin_from_file_name(path.name)
+            if NO_ORIGIN not in error.message or origin is None:
+                raise
+            self.read_file(path, origin)
+            self.found.zones[-1].warnings.append(f"the origin {origin} is taken from the name of {path}")
+
+    def _read_split_zone(self, directory: Path, domain: str) -> None:
+        paths = sorted(directory.glob("*.yaml"))
+        entries = [each for path in paths for each in octodns.read_entries(path, self._octodns)]
+        self.found.zones.append(octodns.build_zone(domain, entries))
 
 
-def _name(wire: bytes) -> dns.name.Name:
-    return dns.name.from_wire(wire, 0)[0]
+def origin_from_file_name(name: str) -> str | None:
+    """Return the domain in a name such as db.example.org or example.org.zone, if there is one."""
+    match = _ZONE_FILE_NAME.fullmatch(name.lower())
+    domain = match[1] if match else ""
+    # A name such as db.192.0.2 abbreviates a reverse zone, and the order of its numbers is only a convention.
+    is_domain = "." in domain and not domain.rpartition(".")[2].isdigit()
+    return domain if is_domain and not validate_domain_name(domain) else None
 
 
-def _origin(domain: str) -> WireName:
-    return WireName(parse_origin(domain, Location("origin", 1)).to_digestable())
+def _has_field(items: Sequence[Any], name: str) -> bool:
+    return any(isinstance(each, dict) and name in each for each in items)
 
 
-def _txt_rdata(octets: bytes) -> bytes:
-    return b"".join(bytes([len(each)]) + each for each in split_strings(octets))
+def _is_google_list(items: Sequence[Any]) -> bool:
+    # In an octoDNS zone, a key named `type` would hold records instead of text.
+    return any(isinstance(each, dict) and "name" in each and isinstance(each.get("type"), str) for each in items)
 
 
-def read_master_file(path: Path, origin: str | None) -> SourceZone:
-    """Read a master file, including the nonstandard ALIAS and ANAME types. Raises ZoneFileError."""
-    unparsed: list[UnparsedRecord] = []
-    source = SourceZone.from_zone(read_zone_file(path, origin, unparsed), unparsed)
-    if all(each.rdtype != rdtype.SOA for each in source.rrsets):
-        source.warnings.append(f"{path}: the serial is unknown; if the zone has secondaries, set soa.minSerial")
-    if path.is_file() and b"cf-proxied:true" in path.read_bytes():
-        source.warnings.append(f"{path}: proxy settings in comments are not imported; use --cloudflare to keep them")
-    return source
+def _is_split_zone(path: Path) -> bool:
+    """Return whether a directory holds one octoDNS zone, by the convention of naming it `DOMAIN.`."""
+    return path.name.endswith(".") and any(path.glob("*.yaml"))
 
 
-def from_route53(domain: str, zone_id: str, records: route53.ObservedRecords) -> SourceZone:
-    source = SourceZone(_origin(domain), provider=ROUTE53, zone_id=zone_id)
-    for key, (record, *_) in records.items():
-        with source.skip_on_error(key.name, key.type):
-            owner, content = source.parse_owner(_decimal_escapes(f"{key.name}.")), record.content
-            fields = source.provider_fields[owner, key.type] = {"adoption": ROUTE53.record_adoption}
-            if content is None:
-                raise ValueError("routing policies and health checks are not supported")
-            if isinstance(content, route53.Alias):
-                if key.type not in ADDRESS_TYPES:
-                    raise ValueError("only A and AAAA aliases are supported")
-                alias = {
-                    "dnsName": f"{content.dns_name}.",
-                    "hostedZoneID": content.hosted_zone_id,
-                    "evaluateTargetHealth": content.evaluate_target_health,
-                }
-                fields.update(ttl=None, options={"alias": alias})
-                source.add_alias(owner, _ALIAS_TTL_S, dns.name.from_text(content.dns_name), [RecordType(key.type)])
-            else:
-                code = rdtype.SOA if key.type == "SOA" else RecordType(key.type).code
-                texts = (_decimal_escapes(each["Value"]) for each in record.raw["ResourceRecords"])
-                source.add(owner, code, content.ttl_s, (parse_rdata(code, text, dns.name.root) for text in texts))
-    return source
-
-
-def _decimal_escapes(text: str) -> str:
-    """Convert Route 53's octal escapes to those of a master file."""
-    return re.sub(r"\\(?:([0-7]{3})|.)", lambda match: f"\\{int(match[1], 8):03}" if match[1] else match[0], text)
-
-
-def from_cloudflare(domain: str, zone_id: str, records: Iterable[cloudflare.CloudflareRecord]) -> SourceZone:
-    source = SourceZone(_origin(domain), provider=CLOUDFLARE, zone_id=zone_id)
-    groups: dict[tuple[str, str], list[cloudflare.CloudflareRecord]] = {}
-    for record in records:
-        groups.setdefault((record.name, record.type), []).append(record)
-    for (name, kind), group in groups.items():
-        with source.skip_on_error(name, kind):
-            if not all(each.values for each in group):
-                raise ValueError("the content cannot be parsed")
-            if len({(each.ttl_s, each.proxied) for each in group}) > 1:
-                raise ValueError("the records have different TTLs or proxy settings; make them equal")
-            owner, first = source.parse_owner(f"{name}."), group[0]
-            auto_ttl = first.ttl_s == cloudflare.AUTO_TTL
-            ttl_s = _CLOUDFLARE_AUTO_TTL_S if auto_ttl else first.ttl_s
-            source.provider_fields[owner, kind] = {
-                **cloudflare_fields(auto_ttl=auto_ttl, proxied=first.proxied),
-                "adoption": {"recordIDs": sorted(each.id for each in group)},
-            }
-            values = [each.values[0] for each in group]
-            if kind == "CNAME" and owner == source.origin:
-                source.add_alias(owner, ttl_s, _name(values[0]))
-            else:
-                source.add(owner, RecordType(kind).code, ttl_s, map(_txt_rdata, values) if kind == "TXT" else values)
-    return source
-
-
-def cloudflare_fields(*, auto_ttl: bool, proxied: bool = False) -> dict[str, Any]:
-    """Return the RecordSet fields for Cloudflare's settings. None removes a field."""
-    if proxied:
-        return {"ttl": None, "options": {"ttl": "Auto", "proxied": True}}
-    return {"ttl": None, "options": {"ttl": "Auto"}} if auto_ttl else {}
-
-
-class _StringLoader(yaml.CSafeLoader):
-    """A loader that keeps scalars as written, so that names such as `010` and `no` survive."""
-
-
-_StringLoader.yaml_implicit_resolvers = {"<": yaml.CSafeLoader.yaml_implicit_resolvers["<"]}  # merge keys
-
-_OCTODNS_FORMATS: Final = {
-    "CAA": '{flags} {tag} "{value}"',
-    "DS": "{key_tag} {algorithm} {digest_type} {digest}",
-    "HTTPS": "{svcpriority} {targetname}",
-    "LOC": "{lat_degrees} {lat_minutes} {lat_seconds} {lat_direction} {long_degrees} {long_minutes} {long_seconds} "
-    "{long_direction} {altitude} {size} {precision_horz} {precision_vert}",
-    "MX": "{preference} {exchange}",
-    "NAPTR": '{order} {preference} "{flags}" "{service}" "{regexp}" {replacement}',
-    "SRV": "{priority} {weight} {port} {target}",
-    "SSHFP": "{algorithm} {fingerprint_type} {fingerprint}",
-    "SVCB": "{svcpriority} {targetname}",
-    "TLSA": "{certificate_usage} {selector} {matching_type} {certificate_association_data}",
-    "URI": '{priority} {weight} "{target}"',
-}
-
-
-def read_octodns(path: Path, origin: str | None) -> SourceZone:
-    """Read an octoDNS zone. The origin defaults to the file name without its suffix. Raises ZoneImportError."""
+def _is_configuration_file(path: Path) -> bool:
+    if path.suffix not in _YAML_SUFFIXES:
+        return False
     try:
-        document = yaml.load(path.read_bytes(), Loader=_StringLoader) or {}
-    except (OSError, yaml.YAMLError) as error:
-        raise ZoneImportError(f"cannot read {path}: {' '.join(str(error).split())}") from error
-    if not isinstance(document, dict):
-        raise ZoneImportError(f"{path}: an octoDNS zone must be a mapping from names to records")
-    source = SourceZone(_origin(origin or path.stem), provider=CLOUDFLARE)
-    for name, records in document.items():
-        for each in records if isinstance(records, list) else [records]:
-            record = each if isinstance(each, dict) else {}
-            with source.skip_on_error(name or "@", str(record.get("type", "record"))):
-                _add_octodns_record(source, source.parse_owner(name), record)
-    return source
+        return any(map(is_configuration, load_yaml(path)))
+    except ZoneImportError:  # It is reported when the file is read as a zone.
+        return False
 
 
-def _add_octodns_record(source: SourceZone, owner: WireName, record: Mapping[str, Any]) -> None:
-    kind, ttl_s = record["type"], int(record.get("ttl", _OCTODNS_TTL_S))
-    settings = dict(record.get("octodns", {}))
-    if _is_true(settings.get("ignored")):
-        source.skipped.append(SkippedRecordSet(source.relative(owner), kind, SkipReason.UNMANAGED, "octodns.ignored"))
-        return
-    if "dynamic" in record or "geo" in record:
-        raise ValueError("dynamic and geo records are not supported")
-    if unused := sorted(settings.keys() - {"cloudflare", "ignored", "lenient"}):
-        source.warnings.append(f"{source.relative(owner)} {kind}: octodns settings not imported: {', '.join(unused)}")
-    given = record["values"] if "values" in record else record["value"]
-    values = given if isinstance(given, list) else [given]
-    options = dict(settings.get("cloudflare", {}))
-    source.provider_fields[owner, "CNAME" if kind == "ALIAS" else kind] = cloudflare_fields(
-        auto_ttl=_is_true(options.get("auto-ttl")), proxied=_is_true(options.get("proxied"))
-    )
-    if kind == "ALIAS":
-        (target,) = values
-        source.add_alias(owner, ttl_s, dns.name.from_text(target))
-    else:
-        source.add(owner, RecordType(kind).code, ttl_s, (_octodns_rdata(RecordType(kind), each) for each in values))
-
-
-def _is_true(value: object) -> bool:
-    return str(value).lower() in ("true", "yes", "on")
-
-
-def _octodns_rdata(kind: RecordType, value: object) -> bytes:
-    if isinstance(value, dict) and kind in _OCTODNS_FORMATS:
-        older_names = {"priority": "preference", "value": "exchange"} if kind is RecordType.MX else {}
-        fields = {older_names.get(name, name): each for name, each in value.items()}
-        text = _OCTODNS_FORMATS[kind].format_map({"flags": 0, **fields} if kind is RecordType.CAA else fields)
-        for name, each in dict(value.get("svcparams", {})).items():
-            joined = ",".join(each) if isinstance(each, list) else each
-            text += f" {name}" if joined in ("", "null", "~") else f' {name}="{joined}"'
-        return parse_rdata(kind.code, text, dns.name.root)
-    if not isinstance(value, str):
-        raise ValueError(f"invalid {kind} value {value!r:.60}")
-    if kind.value in ("TXT", "SPF"):
-        # octoDNS escapes semicolons, and joins a value that is written as quoted strings.
-        text = value[1:-1] if value.startswith('"') and value.endswith('"') else value
-        return _txt_rdata(text.replace('" "', "").replace("\\;", ";").encode())
-    return parse_rdata(kind.code, value, dns.name.root)
+def _included_files(path: Path) -> list[Path]:
+    try:
+        names = _INCLUDE.findall(path.read_text(errors="replace")) if path.is_file() else []
+    except OSError:  # It is reported when the file is read as a zone.
+        return []
+    return [(path.parent / each).resolve() for each in names]

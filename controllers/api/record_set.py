@@ -43,7 +43,8 @@ class RecordSetSpec(RecordBodies):
     name: Annotated[
         str,
         Field(
-            description="Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable."
+            description="Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. "
+            "A DNS-SD instance has decimal escapes, as in my\\032printer._ipp._tcp. Immutable."
         ),
     ]
     ttl: Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds.")] = None

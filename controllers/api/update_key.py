@@ -63,7 +63,7 @@ class UpdateKeySpec(Model):
         "hmac-sha256"
     )
     names: Annotated[
-        tuple[Annotated[str, Field(max_length=253, pattern="^(@|[a-z0-9_*/-]+([.][a-z0-9_*/-]+)*)$")], ...],
+        tuple[Annotated[str, Field(max_length=253, pattern=r"^(@|[a-z0-9_*/\\-]+([.][a-z0-9_*/-]+)*)$")], ...],
         Field(
             min_length=1,
             max_length=64,

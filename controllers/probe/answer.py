@@ -21,6 +21,7 @@ import dns.rrset
 
 from zonemodel.name import MAX_NAME_OCTETS, Fqdn, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
+from zonemodel.records.model import labels_text
 
 MAX_CNAME_CHAIN: Final = 16
 MAX_RECORDS: Final = 512
@@ -154,7 +155,7 @@ def format_rdata(rdata: dns.rdata.Rdata) -> str:
 
 def format_name(name: dns.name.Name) -> str:
     """Format a name in lowercase without the trailing dot. The root is the empty string."""
-    return name.to_text(omit_final_dot=True).lower().removesuffix(".")
+    return labels_text(name.labels).removesuffix(".")
 
 
 def is_within(name: str, zone: str) -> bool:

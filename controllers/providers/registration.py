@@ -21,6 +21,7 @@ from controllers.providers.shared.api import ProviderBinding
 from controllers.providers.shared.context import ControllerContext, SharedInformers
 from controllers.providers.shared.health.monitor import HealthMonitor
 from controllers.providers.shared.health.tracker import ProviderHealth
+from controllers.providers.shared.record_style import RecordStyle
 from controllers.runtime.controller import Channel, Controller
 from controllers.runtime.rbac import Permission
 from controllers.runtime.recorder import EventRecorder
@@ -166,6 +167,7 @@ class ProviderRegistration:
     """The field of a Zone's `spec.adoption` that holds the ID of an existing zone."""
     record_adoption: Mapping[str, Any] | None = None
     """A RecordSet's `spec.adoption`, if records can be adopted without knowing their IDs."""
+    records: RecordStyle = field(default_factory=RecordStyle)
 
     def enable(self, options: ProviderOptions) -> EnabledProvider:
         """Configure the provider. Raises MissingLibraryError or FlagError."""

@@ -226,7 +226,7 @@ def test_in_zone_name_server_addresses_are_exported() -> None:
 def test_alias_is_reported_without_failing_the_export() -> None:
     alias = address("a")
     alias["spec"] |= {"a": None, "options": {"alias": {"dnsName": "lb.test"}}}
-    (reason,) = export_zone([zone_class(), zone(), alias], ExportOptions(), 0).skipped
+    (reason,) = export_zone([zone_class(), zone(), alias], ExportOptions(aliases=False), 0).skipped
     assert "alias to lb.test" in reason
 
 

@@ -15,10 +15,10 @@ from typer.testing import CliRunner, Result
 from cli.zone.builder import ImportTarget
 from cli.zone.command import build_zone_app, read_zone_objects
 from cli.zone.importer import ZoneImport, import_zone
-from cli.zone.sources import SkipReason
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_set import RecordSetSpec
 from controllers.api.zone import ZoneSpec
+from controllers.providers.shared.source_zone import SkipReason
 from tests.ownership.primary import KINDS, ZONE, ZONE_TEXT, run_primary
 from tests.server.transfer.daemon import ALGORITHM, HOST, KEY_NAME, SECRET
 from zonemodel.records import CORE_TYPES
@@ -152,7 +152,7 @@ def test_with_zone_class_rejects_an_invalid_apex(tmp_path: Path) -> None:
     result = run(tmp_path / "bare.zone", "--with-zone-class")
     assert result.exit_code == 1
     assert (
-        "cannot build a ZoneClass from the SOA and NS records of t.example: spec.parameters.nameServers: found"
+        "cannot build a ZoneClass from the SOA and NS records of t.example: spec.parameters.soa.mname: found"
         in result.stderr
     )
 
@@ -235,7 +235,7 @@ def test_alias_is_mapped_to_the_provider(tmp_path: Path, provider: str, expected
     found, report = import_text(tmp_path / "z", HEAD + "@ 120 IN ALIAS lb\n", provider)
     assert list(found) == expected
     assert all(each["ttl"] == 120 and "lb.t.example" in str(each) for each in found.values())
-    assert (SkipReason.ALIAS in report) == (not expected)
+    assert (SkipReason.ZONE_ID in report) == (not expected)
 
 
 @pytest.mark.parametrize("line", ["a A x", "a MX 10", "a", "a CH TXT x", "a URL ( x\n y )", "a ALIAS", "a ALIAS b..c"])
@@ -421,7 +421,7 @@ def test_invalid_zone_file_is_reported(tmp_path: Path, text: str, message: str) 
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (("--provider", "hosted"), "Provider name and version, such as hosted.dns.appthrust.io/v1alpha1"),
+        (("--provider", "p.example"), "Provider name and version, such as hosted.dns.appthrust.io/v1alpha1"),
         (("--zone-class", "Big"), "an object name"),
         (("--name", "a_b"), "an object name"),
         (("--limit", "0"), "greater than or equal to 1"),

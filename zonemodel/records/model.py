@@ -20,6 +20,7 @@ from zonemodel.field import (
 from zonemodel.model import Model
 from zonemodel.name import (
     WireName,
+    label_text,
     to_wire,
     validate_domain_name,
     wire_labels,
@@ -34,10 +35,6 @@ ATOMIC_LIST = pydantic.Field(json_schema_extra={"x-kubernetes-list-type": "atomi
 
 _URI: Final = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:")
 _PRINTABLE: Final = {code: chr(code) for code in range(0x20, 0x7F)} | {0x5C: "\\\\"}
-
-_LABEL_ESCAPES: Final = {code: f"\\{code:03}" for code in range(256) if not 0x20 < code < 0x7F} | {
-    ord(special): f"\\{special}" for special in '"().;\\@$'
-}
 
 BodyT = TypeVar("BodyT", bound=Model)
 ValueT = TypeVar("ValueT")
@@ -198,9 +195,9 @@ def name_text(wire: bytes) -> str:
 def labels_text(labels: Iterable[bytes]) -> str:
     """Format a name in lowercase without a trailing dot, or as "." for the root.
 
-    Special characters are escaped (RFC 1035 section 5.1), so name validation rejects them.
+    Special characters are escaped (RFC 1035 section 5.1), so only a DNS-SD instance name can have them.
     """
-    return ".".join([label.lower().decode("latin-1").translate(_LABEL_ESCAPES) for label in labels if label]) or "."
+    return ".".join([label_text(label) for label in labels if label]) or "."
 
 
 def absolute_name(text: str) -> str:

@@ -9,6 +9,7 @@ import pydantic
 
 from zonemodel.field import Field, FieldError, FieldErrorType, require_integer, require_string
 from zonemodel.model import Model
+from zonemodel.name import validate_domain_name, validate_pointer_target
 from zonemodel.records.model import ATOMIC_LIST, ToggleLookup, ToggleState, require_host, validate_list
 from zonemodel.records.rdata import RdataModel, format_rdata, join_fields, parse_rdata, split_fields, validate_records
 
@@ -136,7 +137,9 @@ class StructuredModel(RdataModel):
             if kind == "i":
                 yield from require_integer(field, 0, max(getattr(each, "le", 0) for each in info.metadata))
             elif kind == "n" and field.text != ".":
-                yield from require_host(field)
+                yield from require_host(
+                    field, validate_pointer_target if self._field == "ptr" else validate_domain_name
+                )
             elif info.is_required():
                 yield from require_string(field, "a non-empty string")
             elif field.present and field.text is None:

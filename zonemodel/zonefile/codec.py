@@ -37,14 +37,7 @@ def read_zone_file(path: Path, origin: str | None, unparsed: list[UnparsedRecord
     `origin` defaults to the SOA record's owner. $INCLUDE paths are relative to the including file.
     If `unparsed` is given, invalid entries that are safe to skip are appended to it. That can include the SOA record.
     """
-    return _parse_zone(read_file(path, str(path)), origin, str(path), path.parent, unparsed)
-
-
-def parse_zone_text(
-    text: str, origin: str | None, source_name: str, unparsed: list[UnparsedRecord] | None = None
-) -> ZoneData:
-    """Parse master file text, without $INCLUDE support. `source_name` is used in error messages."""
-    return _parse_zone(text, origin, source_name, None, unparsed)
+    return parse_zone_text(read_file(path, str(path)), origin, str(path), unparsed, path.parent)
 
 
 @dataclass(slots=True)
@@ -54,11 +47,17 @@ class _MutableRRset:
     ttl_s: int
     location: Location
     rdatas: dict[bytes, bytes] = field(default_factory=dict)
+    comments: list[str] = field(default_factory=list)
 
 
-def _parse_zone(
-    text: str, origin: str | None, name: str, directory: Path | None, unparsed: list[UnparsedRecord] | None = None
+def parse_zone_text(
+    text: str,
+    origin: str | None,
+    name: str,
+    unparsed: list[UnparsedRecord] | None = None,
+    directory: Path | None = None,
 ) -> ZoneData:
+    """Parse master file text like `read_zone_file`. `name` is for error messages, and $INCLUDE needs a `directory`."""
     apex = None if origin is None else parse_origin(origin, Location(name, 1))
     sets: dict[tuple[WireName, int], _MutableRRset] = {}
     warnings: list[str] = []
@@ -77,7 +76,8 @@ def _parse_zone(
         RRset(owner, rdtype, each.ttl_s, tuple(each.rdatas[key] for key in sorted(each.rdatas)))
         for (owner, rdtype), each in sets.items()
     )
-    return ZoneData(wire_apex, tuple(rrsets), tuple(warnings), skipped)
+    comments = {key: tuple(each.comments) for key, each in sets.items() if each.comments}
+    return ZoneData(wire_apex, tuple(rrsets), tuple(warnings), skipped, comments)
 
 
 def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedRecord, warnings: list[str]) -> None:
@@ -88,6 +88,8 @@ def _add_record(sets: dict[tuple[WireName, int], _MutableRRset], record: ParsedR
         first = f"the first is at {rrset.location}"
         raise record.location.error(f"a second {kind} record at {_format_name(record.owner)} is not allowed; {first}")
     rrset.rdatas.setdefault(record.canonical, record.rdata)
+    if record.comment:
+        rrset.comments.append(record.comment)
     if record.ttl_s == rrset.ttl_s:
         return
     min_ttl_s = min(record.ttl_s, rrset.ttl_s)
@@ -184,8 +186,20 @@ def format_zone_file(zone: ZoneData) -> str:
         owner = dns.name.from_wire(rrset.owner, 0)[0].relativize(apex).to_text()
         rdtype = dns.rdatatype.RdataType.make(rrset.rdtype)
         kind = dns.rdatatype.to_text(rdtype)
-        lines += (f"{owner} {rrset.ttl_s} IN {kind} {_format_rdata(rdtype, rdata)}" for rdata in sorted(rrset.rdatas))
+        records = [f"{owner} {rrset.ttl_s} IN {kind} {_format_rdata(rdtype, rdata)}" for rdata in sorted(rrset.rdatas)]
+        comment = "; ".join(zone.comments.get((rrset.owner, rrset.rdtype), ()))
+        lines += [with_comment(line, "" if index else comment) for index, line in enumerate(records)]
     return "\n".join(lines) + "\n"
+
+
+def with_comment(line: str, comment: str) -> str:
+    """Append a comment to the line of a record. The comment is untrusted, and must not start another line."""
+    return f"{line} ; {text}" if (text := single_line(comment)) else line
+
+
+def single_line(text: str) -> str:
+    """Replace each run of white space and control characters with one space."""
+    return " ".join("".join(each if each.isprintable() else " " for each in text).split())
 
 
 def _sort_key(rrset: RRset) -> tuple[list[bytes], int, int]:

@@ -113,6 +113,7 @@ class ParsedRecord:
     rdata: bytes
     canonical: bytes
     location: Location
+    comment: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +126,18 @@ class UnparsedRecord:
     ttl_s: int | None = None
     fields: tuple[str, ...] = ()
     origin: dns.name.Name | None = None
+    comment: str = ""
+
+
+class _Tokenizer(dns.tokenizer.Tokenizer):
+    """A tokenizer that remembers the comment at the end of the last entry."""
+
+    comment = ""
+
+    def get_eol_as_token(self) -> dns.tokenizer.Token:
+        token = super().get_eol_as_token()
+        self.comment = (token.comment or "").strip()
+        return token
 
 
 class _AsciiOnly(dns.name.IDNACodec):
@@ -205,7 +218,7 @@ class ZoneReader:
         self._directory = directory
         self._depth = depth
         self._ttl = ttl or _TtlState()
-        self._tokens = dns.tokenizer.Tokenizer(text, name, _ASCII_ONLY)
+        self._tokens = _Tokenizer(text, name, _ASCII_ONLY)
         self._owner: dns.name.Name | None = None
 
     def records(self) -> Iterator[ParsedRecord]:
@@ -230,7 +243,7 @@ class ZoneReader:
                 found = f"{quote_line(self._text, location.line)} ({describe_error(error)})"
                 self._skip_entry(start, location.error(f"cannot parse {found}; expected one of {allowed}"))
 
-    def _skip_entry(self, start: tuple[dns.tokenizer.Tokenizer, int] | None, error: ZoneFileError) -> None:
+    def _skip_entry(self, start: tuple[_Tokenizer, int] | None, error: ZoneFileError) -> None:
         """Report the entry at `start` as unparsed. Raise `error` if later entries could then be misread."""
         if start is None or self._unparsed is None:
             raise error
@@ -244,6 +257,7 @@ class ZoneReader:
             raise error
         try:
             words, is_usable = [token.value for token in self._tokens.get_remaining()], True
+            self._tokens.get_eol_as_token()
         except dns.exception.DNSException:
             self._skip_line(number, error)
             words, is_usable = line.partition(";")[0].split(), False
@@ -257,7 +271,7 @@ class ZoneReader:
         kind = words[0].upper() if words else "record"
         fields = tuple(words[1:]) if is_usable and is_ttl_valid else ()
         owner = None if self._owner is None else WireName(self._owner.to_digestable())
-        self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin))
+        self._unparsed.append(UnparsedRecord(owner, kind, error, ttl_s, fields, self._origin, self._tokens.comment))
 
     def _pop_ttl_and_class(self, words: list[str], location: Location) -> tuple[int | None, bool]:
         """Remove the words before a skipped record's type. Return its TTL and whether every stated TTL was valid."""
@@ -287,7 +301,7 @@ class ZoneReader:
             raise error
         if line[0] in '")':
             self._owner = None
-        self._tokens = dns.tokenizer.Tokenizer("\n".join(rest), self._name, _ASCII_ONLY)
+        self._tokens = _Tokenizer("\n".join(rest), self._name, _ASCII_ONLY)
         self._tokens.line_number = number + 1
 
     def _parse_directive(self, name: str, location: Location) -> Iterator[ParsedRecord]:
@@ -365,7 +379,7 @@ class ZoneReader:
         if len(wire) > MAX_RDATA_OCTETS:
             raise location.error(f"record data must be at most {MAX_RDATA_OCTETS} octets, got {len(wire)}")
         owner = WireName(name.to_digestable())
-        return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location)
+        return ParsedRecord(owner, int(rdtype), ttl_s, wire, rdata.to_digestable(), location, self._tokens.comment)
 
     def _absolute_owner(self, token: dns.tokenizer.Token, location: Location) -> dns.name.Name:
         name = self._tokens.as_name(token, self._origin)

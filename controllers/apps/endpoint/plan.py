@@ -56,9 +56,8 @@ from controllers.apps.endpoint.selection import (
     candidate_zones,
     find_zone_rejection,
 )
-from controllers.apps.shared.hostnames import validate_hostname
 from kube.objects import ObjectKey, ResourceRef
-from zonemodel.name import Fqdn, relative_to
+from zonemodel.name import Fqdn, relative_to, validate_absolute_name
 from zonemodel.records import RecordType
 
 DIGEST_CHARS: Final = 10
@@ -160,7 +159,7 @@ _FAILURE_REASONS: Final = {
 
 def build_requests(hostname: str, inputs: EndpointInputs) -> list[HostnameRequest | HostnamePlan]:
     """Return a conversion request or a failed plan for each Zone that publishes a hostname."""
-    if error := validate_hostname(hostname):
+    if error := validate_absolute_name(hostname):
         return [_failed_plan(hostname, None, EndpointReason.INVALID_HOSTNAME, f"The hostname {error}.")]
     occupied = [each for each in inputs.placements(hostname) if not each.is_vacant]
     return [build_request(each, hostname, inputs) for each in occupied] or [plan_without_zone(hostname, inputs)]

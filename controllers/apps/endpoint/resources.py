@@ -25,7 +25,6 @@ from controllers.api.endpoint import (
     TargetType,
 )
 from controllers.api.record_withdrawal import is_canonical_address
-from controllers.apps.shared.hostnames import validate_hostname
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import require_object_name
 from zonemodel.field import (
@@ -39,7 +38,7 @@ from zonemodel.field import (
     validate_enum,
     validate_unique,
 )
-from zonemodel.name import validate_domain_name
+from zonemodel.name import validate_absolute_name, validate_domain_name
 from zonemodel.records.rdata import is_too_large
 
 Manifest = Mapping[str, Any]
@@ -182,7 +181,7 @@ def _validate_name(name: Field) -> Iterator[FieldError]:
 def _validate_hostname_field(hostname: Field) -> Iterator[FieldError]:
     if hostname.text is None:
         yield hostname.error(EXPECTED_HOSTNAME, FieldErrorType.TYPE_INVALID)
-    elif error := validate_hostname(hostname.text):
+    elif error := validate_absolute_name(hostname.text):
         yield hostname.error(f"{EXPECTED_HOSTNAME}; it {error}")
 
 

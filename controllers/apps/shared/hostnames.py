@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Annotated, Final, Literal
@@ -12,7 +11,7 @@ from pydantic import Field
 
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
 from zonemodel.model import Model
-from zonemodel.name import validate_host_name
+from zonemodel.name import validate_absolute_name
 
 MAX_SKIPPED_HOSTNAMES: Final = 100
 """This limit keeps the annotation small."""
@@ -61,15 +60,6 @@ class Hostnames:
     skipped: tuple[SkippedHostname, ...] = ()
 
 
-def validate_hostname(text: str) -> str | None:
-    """Return an error message unless `text` is a canonical hostname.
-
-    A leading `*.` is allowed and counts toward the length. A label may start with an underscore (RFC 8552).
-    """
-    error = validate_host_name(re.sub(r"^\*(?=\.)|(?<![^.])_", "w", text))
-    return error and (validate_host_name(text.removeprefix("*.")) or error)
-
-
 def split_list(text: str) -> Iterator[str]:
     """Yield the stripped, non-empty items of a comma-separated list."""
     yield from (item for each in text.split(",") if (item := each.strip()))
@@ -82,7 +72,7 @@ def partition_hostnames(hostnames: Iterable[str], published: Container[str] = fr
     """
     valid, invalid = [], {}
     for hostname in sorted(set(hostnames)):
-        error = validate_hostname(hostname)
+        error = validate_absolute_name(hostname)
         if error is not None:
             truncated = hostname[:253]
             invalid[truncated] = SkippedHostname(

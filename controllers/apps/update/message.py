@@ -26,6 +26,8 @@ from dns.rcode import Rcode
 from dns.rdataclass import RdataClass
 from dns.rdatatype import RdataType
 
+from zonemodel.records.model import labels_text
+
 MAX_FUDGE_S: Final = 300
 """The largest accepted clock difference, which bounds how long a signature must be remembered."""
 MAX_MESSAGE_BYTES: Final = 65535
@@ -56,7 +58,10 @@ class Record:
 
 
 def relative_name(name: dns.name.Name, origin: dns.name.Name) -> str | None:
-    return name.relativize(origin).canonicalize().to_text() if name.is_subdomain(origin) else None
+    """Return a name as `spec.name` spells it, or None if it is outside the zone."""
+    if name == origin:
+        return "@"
+    return labels_text(name.relativize(origin).labels) if name.is_subdomain(origin) else None
 
 
 def _add_rrset(renderer: Any, section: int, rrset: dns.rrset.RRset) -> None:

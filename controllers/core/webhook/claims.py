@@ -49,7 +49,7 @@ from zonemodel.field import (
     validate_unique,
 )
 from zonemodel.hostname import hostnames_of, is_challenge
-from zonemodel.name import Fqdn, OwnerName, relative_to, validate_name_length, validate_owner_name
+from zonemodel.name import Fqdn, OwnerName, validate_name_length, validate_owner_name
 from zonemodel.records import (
     EXPECTED_OWNER,
     EXPECTED_TYPE,
@@ -471,17 +471,6 @@ def validate_record_set(
     errors += rules.validate()
     errors += _validate_name_length(spec.child("name"), domain)
     return errors or rules.failures
-
-
-def record_set_warnings(new: Manifest, domain: str | None) -> Iterator[str]:
-    """Yield warnings for names in a valid RecordSet that are probably mistakes."""
-    spec = Field("", new).child("spec")
-    name, target = spec.child("name").text, spec.at("cname.target").text
-    if name and domain and (relative := relative_to(Fqdn(name), Fqdn(domain))):
-        yield f'spec.name is relative to the zone, so this declares {name}.{domain}; did you mean "{relative}"?'
-    if target and "." not in target:
-        hint = f'; did you mean "{target}.{domain}"?' if domain else ""
-        yield f'spec.cname.target is absolute, so "{target}" is a top-level domain{hint}'
 
 
 def tenant_warnings(new: Manifest, namespace: str, zone: Zone) -> Iterator[str]:

@@ -27,7 +27,6 @@ from controllers.core.webhook.claims import (
     Manifest,
     Resolution,
     provider_ref,
-    record_set_warnings,
     tenant_warnings,
     validate_record_set,
     validate_waiver,
@@ -35,6 +34,7 @@ from controllers.core.webhook.claims import (
     validate_zone,
     validate_zone_class,
 )
+from controllers.core.webhook.mistakes import record_set_warnings
 from controllers.core.webhook.provider import validate_provider
 from controllers.core.webhook.status import (
     StorageResolution,

@@ -41,9 +41,10 @@ from controllers.api.provider import (
     payload_schema,
 )
 from controllers.api.zone_unit import UnitRecordSet
-from controllers.providers.cloudflare.codec import CODECS, is_valid_id, normalize_tag
+from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, is_valid_id, normalize_tag
 from controllers.providers.cloudflare.config import BINDING, GROUP
 from controllers.providers.shared.api import (
+    PLAIN_NAME_RULE,
     RECORD_DELETION_RULE,
     CreationPolicy,
     DeletionPolicy,
@@ -52,7 +53,12 @@ from controllers.providers.shared.api import (
 )
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.record_style import (
+    AliasRequest,
+    RecordStyle,
+)
 from zonemodel.model import Model
+from zonemodel.name import APEX
 from zonemodel.records import CORE_TYPES, RecordType
 
 ID_PATTERN: Final = "^[0-9a-f]{32}$"
@@ -296,6 +302,27 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 
 
+def build_alias(request: AliasRequest) -> dict[str, Any]:
+    """Return a CNAME, which Cloudflare flattens at the apex."""
+    ttl = {"ttl": request.ttl_s} if request.ttl_s else {"ttl": None, "options": {"ttl": AutoTtl.AUTO.value}}
+    return {"type": RecordType.CNAME.value, **ttl, "cname": {"target": request.target}}
+
+
+def rewrites_answers(spec: Mapping[str, Any]) -> bool:
+    is_flattened = (spec["name"], spec["type"]) == (APEX, RecordType.CNAME)
+    return is_flattened or bool(spec.get("options", {}).get("proxied"))
+
+
+RECORD_STYLE: Final = RecordStyle(
+    build_alias,
+    min_ttl_s=MIN_TTL_S,
+    max_ttl_s=MAX_TTL_S,
+    automatic_ttl_options={"ttl": AutoTtl.AUTO.value},
+    automatic_ttl_s=AUTO_TTL,
+    rewrites_answers=rewrites_answers,
+)
+
+
 _DESCRIPTION: Final = "Manages zones and DNS records in a Cloudflare account using an API token."
 _HAS_AUTO_TTL: Final = "(has(self.spec.options) && has(self.spec.options.ttl))"
 _IS_PROXIED: Final = "(has(self.spec.options) && has(self.spec.options.proxied) && self.spec.options.proxied)"
@@ -358,7 +385,7 @@ def provider_manifest() -> dict[str, Any]:
                     adoption=payload_schema(RecordAdoption, "Existing Cloudflare records to adopt."),
                     status_provider_data=payload_schema(RecordSetData, "Observed state of the Cloudflare records."),
                 ),
-                validation_rules=RECORD_SET_RULES,
+                validation_rules=(*RECORD_SET_RULES, PLAIN_NAME_RULE),
                 disable_validations=(
                     ValidationToggle(name="require-ttl", when=_HAS_AUTO_TTL),
                     ValidationToggle(name="forbid-cname-apex", when="self.spec.type == 'CNAME'"),

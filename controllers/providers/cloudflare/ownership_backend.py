@@ -14,6 +14,8 @@ from controllers.providers.cloudflare.codec import AUTO_TTL, ApiChange, Cloudfla
 from controllers.providers.cloudflare.config import DEFAULT_RATE_LIMIT, ApiEndpoint
 from controllers.providers.cloudflare.errors import AlreadyExistsError, CloudflareError, NotFoundError, ThrottledError
 from controllers.providers.cloudflare.errors import UnavailableError as ApiUnavailableError
+from controllers.providers.cloudflare.importer import convert_records
+from controllers.providers.shared.source_zone import SourceZone
 from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import BackendError, OutcomeUnknownError, RejectedError, UnavailableError
@@ -39,6 +41,9 @@ class CloudflareBackend:
     async def list_all_records(self) -> tuple[CloudflareRecord, ...]:
         with _translate_errors():
             return (await self._client.list_records(self._zone_id)).records
+
+    async def read_zone(self) -> SourceZone:
+        return convert_records(self.zone, await self.list_all_records(), self._zone_id)
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         """List the zone again and return the TXT records of all ownership manifests."""

@@ -7,7 +7,7 @@ from typing import Final
 
 from controllers.api.group import SECRETS
 from controllers.providers.cloudflare.config import BINDING, ApiEndpoint, CloudflareConfig
-from controllers.providers.cloudflare.contract import ENDPOINT, provider_manifest
+from controllers.providers.cloudflare.contract import ENDPOINT, RECORD_STYLE, provider_manifest
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS
 from controllers.providers.cloudflare.webhook import KINDS
 from controllers.providers.registration import (
@@ -49,6 +49,7 @@ CLOUDFLARE: Final = ProviderRegistration(
     permissions=allow(SECRETS, ("get",)),
     egress_ports=(443,),
     zone_adoption_key="zoneID",
+    records=RECORD_STYLE,
     flags=(ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),),
     enabled=True,
     libraries=("cloudflare",),

@@ -42,6 +42,10 @@ from controllers.providers.hosted.parameters import Parameters
 from controllers.providers.hosted.secondary.status import SecondaryStatus
 from controllers.providers.shared.api import Payload
 from controllers.providers.shared.health.contract import with_routing
+from controllers.providers.shared.record_style import (
+    AliasRequest,
+    RecordStyle,
+)
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.model import Model
@@ -78,6 +82,13 @@ def convert_endpoint(endpoint: ConversionInput) -> tuple[Fragment, ...] | Unconv
 
 
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
+
+
+def build_alias(request: AliasRequest) -> dict[str, Any]:
+    return {"type": request.type.value, "ttl": request.ttl_s, "options": {"alias": {"dnsName": f"{request.target}."}}}
+
+
+RECORD_STYLE: Final = RecordStyle(build_alias)
 
 
 _DESCRIPTION: Final = "Serves zones from the built-in authoritative name servers. No cloud account is required."

@@ -14,7 +14,7 @@ from controllers.probe.address import DNS_PORT
 from controllers.probe.client import NetworkDnsClient
 from controllers.probe.prober import Prober
 from controllers.providers.hosted.config import BINDING, SERVER_SERVICE, HostedConfig
-from controllers.providers.hosted.contract import ENDPOINT, HOSTED_ZONE, provider_manifest
+from controllers.providers.hosted.contract import ENDPOINT, HOSTED_ZONE, RECORD_STYLE, provider_manifest
 from controllers.providers.hosted.dnssec.manager import KeyManager
 from controllers.providers.hosted.dnssec.parent import ParentMonitor
 from controllers.providers.hosted.zoneclass.controller import setup_zone_class_controller
@@ -83,6 +83,7 @@ HOSTED: Final = ProviderRegistration(
     provider_manifest=provider_manifest,
     configure=_configure,
     endpoint=ENDPOINT,
+    records=RECORD_STYLE,
     kinds=KINDS,
     permissions=(
         allow(HOSTED_ZONES, READ_VERBS + WRITE_VERBS) | allow(ENDPOINT_SLICES, WATCH_VERBS, namespace=OWN_NAMESPACE)

@@ -47,6 +47,7 @@ from controllers.providers.route53.codec import CODECS
 from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from controllers.providers.shared.api import (
+    PLAIN_NAME_RULE,
     RECORD_DELETION_RULE,
     VERSION,
     CreationPolicy,
@@ -57,8 +58,15 @@ from controllers.providers.shared.api import (
 )
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.record_style import (
+    AliasRequest,
+    RecordStyle,
+    UnsupportedAliasError,
+    ZoneIdRequiredError,
+)
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
+from zonemodel.name import is_at_or_below
 from zonemodel.records import CORE_TYPES, RecordType
 
 PARAMETERS_PATH: Final = "spec.parameters"
@@ -484,6 +492,37 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
 ENDPOINT: Final = EndpointConversion(ProviderBinding.for_provider(PROVIDER_NAME).provider, convert_endpoint)
 
 
+def build_alias(request: AliasRequest) -> dict[str, Any]:
+    """Return the spec fields of an alias, which has no TTL of its own. Raises UnsupportedAliasError."""
+    alias = {
+        "dnsName": f"{request.target}.",
+        "hostedZoneID": _alias_zone_id(request),
+        "evaluateTargetHealth": request.settings.get("evaluateTargetHealth", False),
+    }
+    return {"type": request.type.value, "ttl": None, "options": {"alias": alias}}
+
+
+def _alias_zone_id(request: AliasRequest) -> str:
+    spec, status = request.zone["spec"], request.zone.get("status", {})
+    # An ID in the settings would be that of the hosted zone that the alias was exported from.
+    if is_at_or_below(request.target, spec["domainName"]):
+        observed = status.get("provider", {}).get("data", {}).get("hostedZoneID")
+        if own_id := observed or spec.get("adoption", {}).get("hostedZoneId"):
+            return str(own_id)
+        raise ZoneIdRequiredError(f"an alias to {request.target} can be added once the hosted zone exists")
+    balancer = parse_load_balancer(request.target)
+    derived = balancer.zone_id if balancer else _service_zone_id(request.target)
+    if zone_id := request.settings.get("hostedZoneID") or derived:
+        return str(zone_id)
+    raise UnsupportedAliasError(
+        f"{request.target} is neither in the zone nor an AWS service with a known hosted zone ID; "
+        "use a CNAME, or set options.alias.hostedZoneID in a manifest"
+    )
+
+
+RECORD_STYLE: Final = RecordStyle(build_alias)
+
+
 _DESCRIPTION: Final = "Public hosted zones and record sets in Amazon Route 53."
 _HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
 _NON_ALIAS_FIELDS: Final = ("ttl", *(each.field for each in CORE_TYPES))
@@ -530,7 +569,7 @@ def provider_manifest() -> dict[str, Any]:
                     adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
                     status_provider_data=empty_payload_schema("Always empty. Route 53 record sets have no IDs."),
                 ),
-                validation_rules=RECORD_SET_RULES,
+                validation_rules=(*RECORD_SET_RULES, PLAIN_NAME_RULE),
                 disable_validations=tuple(
                     ValidationToggle(name=name, when=when)
                     for name, when in (

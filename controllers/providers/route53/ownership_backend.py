@@ -32,7 +32,9 @@ from controllers.providers.route53.errors import (
     ServiceUnavailableError,
 )
 from controllers.providers.route53.identity.resource import IdentitySpec
+from controllers.providers.route53.importer import convert_record_sets
 from controllers.providers.route53.session import CredentialChain, SessionCache
+from controllers.providers.shared.source_zone import SourceZone
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
 from ownership.backends.protocol import TxtRecord
@@ -64,6 +66,11 @@ class Route53Backend:
     async def list_all_records(self) -> ObservedRecords:
         with translate_read_errors():
             return await self._client.list_records(self._zone_id)
+
+    async def read_zone(self) -> SourceZone:
+        records = await self.list_all_records()
+        record_sets = [each.raw for group in records.values() for each in group]
+        return convert_record_sets(self.zone, record_sets, self._zone_id.rpartition("/")[2])
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
         """List the zone again and return the TXT records of all ownership manifests."""

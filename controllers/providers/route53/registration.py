@@ -17,7 +17,7 @@ from controllers.providers.registration import (
     ProviderRegistration,
 )
 from controllers.providers.route53.config import PROVIDER_NAME, REQUESTS_PER_S, Intervals, Route53Config
-from controllers.providers.route53.contract import ENDPOINT, provider_manifest
+from controllers.providers.route53.contract import ENDPOINT, RECORD_STYLE, provider_manifest
 from controllers.providers.route53.identity.resource import IDENTITY_REASONS, ROUTE53_IDENTITIES, parse_identity
 from controllers.providers.route53.webhook import IDENTITY
 from controllers.providers.shared.api import ProviderBinding
@@ -84,6 +84,7 @@ ROUTE53: Final = ProviderRegistration(
     egress_ports=(443,),
     zone_adoption_key="hostedZoneId",
     record_adoption={"enabled": True},
+    records=RECORD_STYLE,
     flags=(
         ProviderFlag(
             "allowed_accounts", "", "Comma-separated AWS account IDs that identities may use. Empty allows all."

@@ -100,6 +100,12 @@ RecordDeletionPolicy = Annotated[
 RECORD_DELETION_ERROR: Final = (
     "spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete"
 )
+PLAIN_NAME_RULE: Final = ValidationRule(
+    rule=r"!self.spec.name.contains('\\')",
+    message="spec.name: this provider does not support DNS-SD instance names with spaces or other escaped characters",
+)
+"""For providers whose API spells names in another way than a master file."""
+
 RECORD_DELETION_RULE: Final = ValidationRule(
     rule="!has(self.spec.parameters) || self.spec.parameters.?recordDeletionPolicy.orValue('') != 'Retain'"
     " || self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete'",

@@ -9,13 +9,14 @@ import pytest
 from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
 from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
-from controllers.apps.shared.hostnames import Hostnames, partition_hostnames, validate_hostname
+from controllers.apps.shared.hostnames import Hostnames, partition_hostnames
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION, parse_annotations
 from controllers.apps.source.gateway_plan import GATEWAYS
 from kube.errors import Invalid
 from tests.controllers.apps.conftest import NAMESPACE, Harness
 from tests.controllers.apps.provider_harness import READY, ProviderHarness
 from tests.controllers.providers.shared.example_provider import Notebook
+from zonemodel.name import validate_absolute_name
 
 
 def parse_hostnames(annotations: dict[str, str]) -> Hostnames:
@@ -53,9 +54,9 @@ def test_hostnames_annotation_is_parsed_strictly(text: str, published: tuple[str
 
 def test_wildcard_label_counts_toward_name_length() -> None:
     longest = ".".join(["a" * 63] * 3 + ["b" * 61])
-    assert validate_hostname(longest) is None
-    assert validate_hostname(f"*.{longest}") is not None
-    assert validate_hostname(f"*.{longest[2:]}") is None
+    assert validate_absolute_name(longest) is None
+    assert validate_absolute_name(f"*.{longest}") is not None
+    assert validate_absolute_name(f"*.{longest[2:]}") is None
 
 
 async def test_overlong_wildcard_does_not_block_other_hostnames(harness: Harness) -> None:

@@ -11,7 +11,7 @@ from enum import Enum
 
 
 class Fault(Enum):
-    CNAME_AT_NAME_SERVER = "`plan` accepts a CNAME at a name that has a name server's address from the ZoneClass"
+    """The value of a member describes the fault. None is known at present."""
 
 
 def tolerated_faults() -> frozenset[Fault]:

@@ -249,8 +249,6 @@ class Operations(ActionMachine):
     def apply_manifest(self, change: Change) -> None:
         """Plan and apply a RecordSet. One that is rejected is deleted again, so that it does not take over later."""
         namespace, key, rrset = change
-        if key == Key(NAME_SERVER, "CNAME") and Fault.CNAME_AT_NAME_SERVER in self.tolerated:
-            return
         writer, rrset = Writer(namespace, Via.HAND), lowercase_targets(key, rrset)
         expected = self._expect(lambda: self.zone.put(writer, key, rrset))
         name = self._object_name(key) if key in self.zone.keys_of(writer) else documents.object_name(key)

@@ -34,14 +34,7 @@ HOME, ADDRESS = Key("www", "A"), RRset(300, frozenset({"192.0.2.1"}))
 TARGET = RRset(300, frozenset({"Cdn.Example.org."}))
 
 
-def plan_cname_at_name_server(steps: Operations) -> None:
-    steps.delete_object(pick=0)  # The imported RecordSet of the name server, with which the CNAME would conflict.
-    steps.apply_manifest(Change(OWNER, Key(NAME_SERVER, "CNAME"), TARGET))
-
-
-REPRODUCTIONS: dict[Fault, Callable[[Operations], None]] = {
-    Fault.CNAME_AT_NAME_SERVER: plan_cname_at_name_server,
-}
+REPRODUCTIONS: dict[Fault, Callable[[Operations], None]] = {}
 
 
 class Script(Operations):
@@ -127,3 +120,10 @@ def test_updates_adopt_records_and_keep_their_case() -> None:
             Change(OWNER, Key("@", "MX"), RRset(300, frozenset({"10 ASPMX.L.EXAMPLE.NET."}))), replace=True
         )
         steps.check_everything()
+
+
+def test_plan_rejects_a_cname_at_a_name_server() -> None:
+    with closing(Script(tolerated=frozenset(Fault))) as steps:
+        steps.create_zone({HOME: ADDRESS})
+        steps.delete_object(pick=0)  # The imported RecordSet of the name server, with which the CNAME would conflict.
+        steps.apply_manifest(Change(OWNER, Key(NAME_SERVER, "CNAME"), RRset(300, frozenset({"cdn.example.org."}))))

@@ -1,0 +1,359 @@
+"""`dns-api zone import`: its flags, and the loop over the zones of a source."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated, Final
+
+import typer
+
+from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, format_api_error, run_with_client
+from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
+from cli.flags import parse_duration
+from cli.providers import find_registration
+from cli.remote import REMOTE_FLAGS, RemoteFlags
+from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
+from cli.zone.apply import EXIT_SKIPPED, ImportOptions, apply_import, plan_import
+from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
+from cli.zone.formats.master_file import read_master_text
+from cli.zone.importer import (
+    ZoneImport,
+    format_apex,
+    format_header_comment,
+    format_problems,
+    format_summary,
+    import_zone,
+    zone_domain,
+)
+from cli.zone.lifecycle import ZoneRequest, parse_name_server
+from cli.zone.manifests import ManifestFormat, dump_manifests
+from cli.zone.sources import FoundZones, read_zones
+from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.providers.hosted.config import BINDING
+from controllers.providers.shared.source_zone import SourceZone
+from kube.client import Client
+from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
+from kube.text import pluralize
+from ownership.errors import BackendError
+from zonemodel.name import validate_domain_name
+from zonemodel.zonefile.codec import ZoneFileError
+
+DEFAULT_PROVIDER: Final = BINDING.provider
+QUERY_TIMEOUT_S: Final = 5
+TRANSFER_TIMEOUT_S: Final = 30
+EXIT_ERROR: Final = 1
+
+IMPORT_HELP: Final = (
+    "Convert zones from files or a live server to Zone and RecordSet manifests.\n\n"
+    "Reads zone files, Cloudflare exports, octoDNS zones and configurations, the output of "
+    "`aws route53 list-resource-record-sets`, `gcloud dns record-sets export` and `dnscontrol print-ir`, "
+    "and directories of such files.\n\n"
+    "With --apply, show a plan and make the zone equal to the source. You can repeat this whenever the source changes.\n\n"
+    "Unsupported records are skipped and listed on standard error. The SOA and apex NS records are configured in the ZoneClass, "
+    "so they are printed as ZoneClass parameters, on standard error and in a YAML comment.\n\n"
+    "Exit codes: 0 success; 1 invalid source, or --apply failed; 2 usage error; 3 record sets were skipped (or changed, with --strict)."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class SourceFlags:
+    remote: RemoteFlags
+    file: Annotated[
+        Path | None,
+        typer.Argument(help="File or directory. The format is recognized from the content.", metavar="FILE"),
+    ] = None
+    origin: Annotated[
+        str | None,
+        typer.Option(help="Domain of the zone, if the file does not name it. Of several zones, import only this one."),
+    ] = None
+    default_ttl: Annotated[
+        int | None,
+        typer.Option(min=1, metavar="SECONDS", help="The default_ttl of octoDNS zones without their configuration."),
+    ] = None
+    axfr: Annotated[
+        str | None, typer.Option(metavar="HOST[:PORT]", help="Transfer the zone --origin from this server.")
+    ] = None
+    tsig_keys: Annotated[Path | None, typer.Option(help="File with the TSIG key for the transfer.")] = None
+    tsig_key: Annotated[str | None, typer.Option(help="TSIG key name, if the file contains several keys.")] = None
+
+    @property
+    def label(self) -> str:
+        return self.file.name if self.file else self.axfr or self.remote.zones[0].zone_id
+
+    def read(self) -> FoundZones:
+        if len(self.remote.zones) + sum(map(bool, (self.file, self.axfr))) != 1:
+            raise typer.BadParameter(f"specify exactly one of {', '.join(('FILE', '--axfr', *REMOTE_FLAGS))}")
+        if (self.tsig_keys and not self.axfr) or (self.tsig_key and not self.tsig_keys):
+            raise typer.BadParameter("a signed transfer requires --axfr and --tsig-keys")
+        if self.file:
+            return read_zones(self.file, self.origin, self.default_ttl)
+        try:
+            return FoundZones([self._transfer(self.axfr) if self.axfr else self._read_remote()])
+        except (ZoneFileError, QueryError, BackendError) as error:
+            return FoundZones(errors=[str(error)])
+
+    def _transfer(self, address: str) -> SourceZone:
+        domain = (self.origin or "").lower().removesuffix(".")
+        if validate_domain_name(domain):
+            raise typer.BadParameter("--axfr requires the zone's domain name", param_hint="--origin")
+        server, key = resolve_server(address, Transport.TCP), read_tsig_key(self.tsig_keys, self.tsig_key)
+        return read_master_text(transfer_zone(domain, server, key, TRANSFER_TIMEOUT_S), domain, address)
+
+    def _read_remote(self) -> SourceZone:
+        if self.origin:
+            raise typer.BadParameter("cannot be combined with a zone ID", param_hint="--origin")
+        return asyncio.run(self.remote.zones[0].read())
+
+
+@dataclass(frozen=True, slots=True)
+class ApplyFlags:
+    apply: Annotated[
+        bool,
+        typer.Option("--apply", help="Create or update the zone, wait until it is served and compare the DNS answers."),
+    ] = False
+    prune: Annotated[
+        bool, typer.Option("--prune", help="With --apply, delete the namespace's records that the source lacks.")
+    ] = False
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="With --apply, only print and check the plan.")] = False
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long --apply waits.")] = "5m"
+    verify_server: Annotated[
+        list[str] | None, typer.Option(metavar="HOST[:PORT]", help="Name server that --apply queries. Repeatable.")
+    ] = None
+    system_namespace: SystemNamespaceOption = "dns-api-system"
+    kubeconfig: KubeconfigOption = None
+    context: ContextOption = None
+
+    def __post_init__(self) -> None:
+        for flag, is_set in (("--prune", self.prune), ("--dry-run", self.dry_run)):
+            if is_set and not self.apply:
+                raise typer.BadParameter("requires --apply", param_hint=flag)
+
+
+@dataclass(frozen=True, slots=True)
+class TargetFlags:
+    zone_class: Annotated[
+        str | None,
+        typer.Option(
+            metavar="[NAMESPACE/]NAME",
+            help="ZoneClass. Default: with --apply, as for `zone create`; otherwise the provider's short name.",
+        ),
+    ] = None
+    zone_class_namespace: Annotated[str | None, typer.Option(help="Namespace of the ZoneClass.")] = None
+    with_zone_class: Annotated[
+        bool,
+        typer.Option(
+            "--with-zone-class", help="Give the zone its own hosted ZoneClass with the source's SOA and NS records."
+        ),
+    ] = False
+    name_server: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME[=ADDRESS,...]",
+            help="Use this name server instead of the source's. Implies --with-zone-class. Repeatable.",
+        ),
+    ] = None
+    namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None
+    name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None
+    provider: Annotated[
+        str | None,
+        typer.Option(
+            help="Provider and version. Default: that of a live cloud zone or the ZoneClass, otherwise hosted.",
+            metavar="NAME/VERSION",
+        ),
+    ] = None
+    adopt_zone: Annotated[
+        str | None, typer.Option(metavar="ID", help="Adopt this existing zone of the provider, and its records.")
+    ] = None
+
+    @property
+    def creates_class(self) -> bool:
+        return self.with_zone_class or bool(self.name_server)
+
+    def require_one_zone(self, count: int) -> None:
+        """Reject the flags that would give several zones the same object."""
+        new_class = self.zone_class if self.creates_class else None
+        for flag, value in (("--name", self.name), ("--adopt-zone", self.adopt_zone), ("--zone-class", new_class)):
+            if value and count > 1:
+                raise typer.BadParameter(f"the source has {count} zones; select one with --origin", param_hint=flag)
+
+    def _provider_ref(self, source: SourceZone) -> ProviderRef | None:
+        if self.provider:
+            return parse_provider_ref(self.provider, f"{DEFAULT_PROVIDER.name}/{DEFAULT_PROVIDER.version}")
+        registration = find_registration(source.provider or "")
+        return registration.binding.provider if registration and source.zone_id else None
+
+    def build_target(self, source: SourceZone) -> ImportTarget:
+        """Return the names for manifests, which are chosen without asking the API server."""
+        provider, domain = self._provider_ref(source) or DEFAULT_PROVIDER, zone_domain(source)
+        zone_name = parse_object_name(self.name or zone_object_name(domain), "--name")
+        default_class = zone_name if self.creates_class else provider.name.partition(".")[0]
+        namespace, _, class_name = (self.zone_class or default_class).rpartition("/")
+        if namespace and self.zone_class_namespace:
+            raise typer.BadParameter("--zone-class already has a namespace", param_hint="--zone-class-namespace")
+        zone_class = NamespacedRef(
+            namespace=namespace or self.zone_class_namespace, name=parse_object_name(class_name, "--zone-class")
+        )
+        servers = [parse_name_server(each, domain) for each in self.name_server or ()]
+        return ImportTarget(
+            zone_name, self.namespace, zone_class, provider, self.creates_class, servers, self.adopt_zone
+        )
+
+    def build_request(self, source: SourceZone, default_namespace: str) -> ZoneRequest:
+        """Return what the user chose. The rest depends on the existing objects."""
+        ref = self.build_target(source).zone_class
+        return ZoneRequest(
+            zone_domain(source),
+            self.namespace or default_namespace,
+            name=self.name,
+            zone_class=f"{ref.namespace}/{ref.name}" if ref.namespace else self.zone_class,
+            provider=self._provider_ref(source),
+            name_servers=self.name_server or (),
+            with_class=self.creates_class,
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class OutputFlags:
+    output_format: Annotated[ManifestFormat, typer.Option("--output", "-o", "--format", help="Output format.")] = (
+        ManifestFormat.YAML
+    )
+    output_file: Annotated[Path | None, typer.Option(help="File to write instead of standard output.")] = None
+    limit: Annotated[int | None, typer.Option(min=1, help="Import only the first N record sets of a zone.")] = None
+    strict: Annotated[
+        bool, typer.Option("--strict", help="Write nothing if any record set would be skipped or changed.")
+    ] = False
+
+
+class _ManifestWriter:
+    """A collector of the manifests of several zones."""
+
+    def __init__(self, flags: OutputFlags, source_label: str) -> None:
+        self._flags, self._source_label = flags, source_label
+        self._zones: list[tuple[ZoneImport, str]] = []
+
+    def add(self, result: ZoneImport, zone_class: NamespacedRef) -> None:
+        self._zones.append((result, format_header_comment(result, self._source_label, zone_class)))
+
+    def save(self, result: ZoneImport, zone_class: NamespacedRef) -> None:
+        self.add(result, zone_class)
+        self.write()
+
+    def write(self) -> None:
+        manifests = [each for result, _ in self._zones for each in result.manifests]
+        text = dump_manifests(manifests, self._flags.output_format, "#\n".join(each for _, each in self._zones))
+        if self._flags.output_file is None:
+            typer.echo(text, nl=False)
+        else:
+            self._flags.output_file.write_text(text, encoding="utf-8")
+
+
+def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output: OutputFlags) -> None:
+    if output.limit and flags.prune:
+        raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
+    found = source.read()
+    target.require_one_zone(len(found.zones))
+    _report(*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors))
+    if found.errors and (output.strict or not found.zones):
+        raise typer.Exit(EXIT_ERROR)
+    writer = _ManifestWriter(output, source.label)
+    if not flags.apply:
+        raise typer.Exit(_combine(found, _convert_zones(found.zones, target, output, writer)))
+
+    connection = connect(flags.kubeconfig, flags.context)
+    namespace = target.namespace or connection.namespace
+    servers = tuple(parse_server_option(each, "--verify-server") for each in flags.verify_server or ())
+    verify = VerifyRequest("", namespace, servers, (), QUERY_TIMEOUT_S, flags.system_namespace)
+    timeout_s = parse_duration(flags.timeout, "--timeout")
+    options = ImportOptions(
+        output.limit, output.strict, flags.prune, flags.dry_run, timeout_s, verify, target.adopt_zone
+    )
+
+    async def work(client: Client) -> int:
+        if output.strict and len(found.zones) > 1 and not await _are_exact(client, found.zones, target, options):
+            _report("nothing was changed because of --strict")
+            return EXIT_SKIPPED
+        save = writer if output.output_file else None
+        return _combine(found, await _apply_zones(client, found.zones, target, options, save))
+
+    run_with_client(connection, work)
+
+
+def _convert_zones(
+    zones: Sequence[SourceZone], target: TargetFlags, output: OutputFlags, writer: _ManifestWriter
+) -> list[int]:
+    """Write the manifests, and return an exit code for each zone."""
+    codes = []
+    for zone in zones:
+        if len(zones) > 1:
+            _report(f"Zone {zone.label}:")
+        try:
+            names = target.build_target(zone)
+            result = import_zone(zone, names, output.limit)
+        except (ZoneImportError, CommandError) as error:
+            _report(f"error: {error}")
+            codes.append(EXIT_ERROR)
+            continue
+        _report(*format_apex(result, names.zone_class), *format_problems(result), *format_summary(result))
+        writer.add(result, names.zone_class)
+        is_incomplete = not result.is_exact if output.strict else result.skipped
+        codes.append(EXIT_SKIPPED if is_incomplete else 0)
+    if output.strict and any(codes):
+        _report("no manifests written because of --strict")
+    elif set(codes) != {EXIT_ERROR}:
+        writer.write()
+    return codes
+
+
+async def _are_exact(client: Client, zones: Sequence[SourceZone], target: TargetFlags, options: ImportOptions) -> bool:
+    """Plan every zone, so that --strict can stop before the first one is written."""
+    are_exact = True
+    for zone in zones:
+        try:
+            plan = await plan_import(client, zone, target.build_request(zone, options.verify.namespace), options)
+        except ZoneImportError as error:
+            raise CommandError(str(error)) from error
+        if not plan.result.is_exact:
+            _report(f"Zone {zone.label}:", *format_problems(plan.result))
+            are_exact = False
+    return are_exact
+
+
+async def _apply_zones(
+    client: Client,
+    zones: Sequence[SourceZone],
+    target: TargetFlags,
+    options: ImportOptions,
+    writer: _ManifestWriter | None,
+) -> list[int]:
+    """Import each zone, even if another one is rejected, and return their exit codes."""
+    codes = []
+    for zone in zones:
+        if len(zones) > 1:
+            _report(f"Zone {zone.label}:")
+        try:
+            request = target.build_request(zone, options.verify.namespace)
+            codes.append(await apply_import(client, zone, request, options, writer.save if writer else None))
+        except (ZoneImportError, CommandError) as error:
+            _report(f"error: {error}")
+            codes.append(EXIT_ERROR)
+        except (AlreadyExists, BadRequest, Forbidden, Invalid) as error:
+            _report("error: " + "\n  ".join(format_api_error(error)))
+            codes.append(EXIT_ERROR)
+    return codes
+
+
+def _combine(found: FoundZones, codes: Sequence[int]) -> int:
+    """Summarize the import of several zones, and return the exit code."""
+    failed = len(found.errors) + codes.count(EXIT_ERROR)
+    if (total := len(found.errors) + len(codes)) > 1:
+        counts = f"{codes.count(0):,} complete, {codes.count(EXIT_SKIPPED):,} incomplete, {failed:,} failed"
+        _report(f"{pluralize(total, 'zone')}: {counts}")
+    return EXIT_ERROR if failed else max(codes)
+
+
+def _report(*lines: str) -> None:
+    for line in lines:
+        typer.echo(line, err=True)

@@ -1,0 +1,215 @@
+"""A zone as it was read from a file or a DNS service, before it is converted to RecordSets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, Final
+
+import dns.exception
+import dns.name
+import dns.rdatatype
+
+from zonemodel import rdtype
+from zonemodel.name import OwnerName, WireName, is_within
+from zonemodel.records import RecordType
+from zonemodel.records.model import name_text
+from zonemodel.rrset import RRset, ZoneData
+from zonemodel.zonefile.reader import Location, UnparsedRecord, parse_origin
+
+ADDRESS_TYPES: Final = (RecordType.A, RecordType.AAAA)
+ALIAS_TTL_S: Final = 60
+"""The TTL of an alias whose source gives it none."""
+
+UNKNOWN_NAME: Final = "(no name)"
+"""The name of a skipped record whose owner name is unreadable."""
+
+SetKey = tuple[WireName, str]
+"""The owner and type of a record set."""
+
+
+class SkipReason(StrEnum):
+    TYPE = "unsupported record type"
+    UNREADABLE = "unreadable record"
+    OCCLUDED = "occluded by a delegation or DNAME"
+    NAME = "unsupported owner name"
+    WILDCARD_DELEGATION = "NS at a wildcard"
+    APEX_CNAME = "CNAME at the apex"
+    CONFLICT = "conflict with other data"
+    TTL = "unsupported TTL"
+    VALUE = "unsupported value"
+    ALIAS = "alias that the provider does not support"
+    ZONE_ID = "alias that needs the provider's zone ID"
+    ROUTING = "unsupported routing policy"
+    UNMANAGED = "managed by another writer"
+
+
+@dataclass(frozen=True, slots=True)
+class SkippedRecordSet:
+    name: str
+    type: str
+    reason: SkipReason
+    detail: str
+
+
+class SkipError(ValueError):
+    """A record that is readable, but cannot be imported."""
+
+    def __init__(self, reason: SkipReason, detail: str) -> None:
+        super().__init__(detail)
+        self.reason = reason
+
+
+@dataclass(frozen=True, slots=True)
+class Alias:
+    """A name that answers with the records of `target`. For `ttl_s` and `settings`, see `AliasRequest`."""
+
+    owner: WireName
+    type: RecordType
+    ttl_s: int | None
+    target: str
+    settings: Mapping[str, Any] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class SourceZone:
+    """The contents of a source, which may lack SOA and NS records.
+
+    Attributes:
+        assumptions: Guesses that may differ from what the source serves. They make a strict import fail.
+        provider: The name of the Provider that `zone_id` and `provider_fields` are meant for.
+        provider_fields: RecordSet spec fields. None removes a field.
+        losses: How the answers of a record set change if it moves to another provider.
+        view: Tells apart several zones with the same origin in one source.
+    """
+
+    origin: WireName
+    rrsets: list[RRset] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    aliases: list[Alias] = field(default_factory=list)
+    skipped: list[SkippedRecordSet] = field(default_factory=list)
+    assumptions: list[str] = field(default_factory=list)
+    comments: dict[SetKey, str] = field(default_factory=dict)
+    provider: str | None = None
+    zone_id: str | None = None
+    provider_fields: dict[SetKey, dict[str, Any]] = field(default_factory=dict)
+    losses: dict[SetKey, str] = field(default_factory=dict)
+    view: str = ""
+
+    @classmethod
+    def for_domain(cls, domain: str, provider: str | None = None, zone_id: str | None = None) -> SourceZone:
+        """Return an empty zone. Raises ZoneFileError if the domain is invalid."""
+        origin = WireName(parse_origin(domain, Location("origin", 1)).to_digestable())
+        return cls(origin, provider=provider, zone_id=zone_id)
+
+    @classmethod
+    def from_zone(cls, zone: ZoneData, unparsed: Iterable[UnparsedRecord] = ()) -> SourceZone:
+        """Convert a parsed master file. Its ALIAS and ANAME lines are among the `unparsed` records."""
+        source = cls(zone.origin, list(zone.rrsets), list(zone.warnings))
+        for (owner, code), comments in zone.comments.items():
+            source.add_comments(owner, type_name(code), comments)
+        for record in unparsed:
+            with source.skip_on_error(source.relative(record.owner) if record.owner else UNKNOWN_NAME, record.type):
+                source._add_alias_line(record)
+        return source
+
+    def _add_alias_line(self, record: UnparsedRecord) -> None:
+        """Read `ALIAS TARGET [KEY=VALUE ...]`, which `dns-api zone export` writes."""
+        is_alias = record.type in ("ALIAS", "ANAME") and record.fields
+        if not is_alias or not record.owner or not is_within(record.owner, self.origin):
+            raise record.error
+        target, *pairs = record.fields
+        settings: dict[str, Any] = {}
+        for name, equals, value in (each.partition("=") for each in pairs):
+            if not equals:
+                raise record.error
+            settings[name] = {"true": True, "false": False}.get(value, value)
+        types = [RecordType(settings.pop("type"))] if "type" in settings else ADDRESS_TYPES
+        ttl_s = ALIAS_TTL_S if record.ttl_s is None else record.ttl_s or None  # 0 means that it has none of its own.
+        self.add_alias(record.owner, ttl_s, dns.name.from_text(target, record.origin), types, settings)
+        for kind in types:
+            self.add_comments(record.owner, kind, [record.comment])
+
+    @property
+    def label(self) -> str:
+        """The domain, and the view if there is one."""
+        return f"{name_text(self.origin)}!{self.view}" if self.view else name_text(self.origin)
+
+    @property
+    def origin_name(self) -> dns.name.Name:
+        return to_name(self.origin)
+
+    def relative(self, owner: WireName) -> OwnerName:
+        if owner == self.origin:
+            return OwnerName("@")
+        if not is_within(owner, self.origin):
+            return OwnerName(f"{name_text(owner)}.")
+        return OwnerName(name_text(owner[: -len(self.origin)] + b"\0"))
+
+    def parse_owner(self, text: str) -> WireName:
+        """Parse a relative or absolute name in the zone. Raises ValueError or DNSException."""
+        owner = WireName(dns.name.from_text(text or "@", self.origin_name).to_digestable())
+        if not is_within(owner, self.origin):
+            raise ValueError("the name is outside the zone")
+        return owner
+
+    def add(self, owner: WireName, code: int, ttl_s: int, rdatas: Iterable[bytes]) -> None:
+        unique = tuple(sorted(set(rdatas)))
+        if not unique or (code == rdtype.CNAME and len(unique) > 1):
+            raise ValueError(f"the record set cannot have {len(unique)} values")
+        self.rrsets.append(RRset(owner, code, ttl_s, unique))
+
+    def add_alias(
+        self,
+        owner: WireName,
+        ttl_s: int | None,
+        target: dns.name.Name,
+        types: Iterable[RecordType] = ADDRESS_TYPES,
+        settings: Mapping[str, Any] | None = None,
+    ) -> None:
+        text = name_text(target.to_digestable())
+        self.aliases += (Alias(owner, each, ttl_s, text, settings or {}) for each in types)
+
+    def add_comments(self, owner: WireName, kind: str, comments: Iterable[str]) -> None:
+        """Combine the distinct comments of a set's records."""
+        if combined := "; ".join(dict.fromkeys(filter(None, map(str.strip, comments)))):
+            self.comments[owner, kind] = combined
+
+    @contextmanager
+    def skip_on_error(self, name: str, kind: str) -> Iterator[None]:
+        """Report a record set as skipped if the block fails on malformed input or raises SkipError."""
+        try:
+            yield
+        except (ValueError, TypeError, KeyError, AttributeError, dns.exception.DNSException) as error:
+            reason = error.reason if isinstance(error, SkipError) else SkipReason.UNREADABLE
+            detail = f"the field {error} is missing" if isinstance(error, KeyError) else str(error)
+            self.skipped.append(SkippedRecordSet(self._canonical_name(name), kind, reason, detail))
+
+    def _canonical_name(self, text: str) -> str:
+        """Spell a name as RecordSets do, so that pruning recognizes and keeps what was skipped."""
+        if text == UNKNOWN_NAME:
+            return text
+        try:
+            return self.relative(self.parse_owner(text))
+        except (ValueError, dns.exception.DNSException):
+            return text
+
+
+def to_name(wire: bytes) -> dns.name.Name:
+    return dns.name.from_wire(wire, 0)[0]
+
+
+def type_name(code: int) -> str:
+    return RecordType.from_code(code) or dns.rdatatype.to_text(dns.rdatatype.RdataType.make(code))
+
+
+def type_code(name: str) -> int:
+    """Return the number of a type, including SOA and the types that a signer generates. Raises SkipError."""
+    if kind := RecordType.parse(name):
+        return kind.code
+    try:
+        return int(dns.rdatatype.from_text(name))
+    except dns.rdatatype.UnknownRdatatype:
+        raise SkipError(SkipReason.TYPE, f"{name} is a feature of a DNS service, not a record type") from None
