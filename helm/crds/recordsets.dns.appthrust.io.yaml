@@ -356,7 +356,8 @@ spec:
                   message: is immutable; to change it, create a new object and delete this one
               name:
                 type: string
-                description: Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. Immutable.
+                description: Lowercase name relative to the zone, such as www, * or *.apps. Use @ for the apex. A DNS-SD instance
+                  has decimal escapes, as in my\032printer._ipp._tcp. Immutable.
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: is immutable; to change it, create a new object and delete this one

@@ -88,7 +88,7 @@ spec:
                 items:
                   type: string
                   maxLength: 253
-                  pattern: ^(@|[a-z0-9_*/-]+([.][a-z0-9_*/-]+)*)$
+                  pattern: ^(@|[a-z0-9_*/\\-]+([.][a-z0-9_*/-]+)*)$
               types:
                 type: array
                 description: Allowed record types, or * for all types.

@@ -177,7 +177,7 @@ def test_every_record_set_is_imported_or_skipped_with_a_reason() -> None:
         ("under.old", "A"): SkipReason.OCCLUDED,
         ("host-", "A"): SkipReason.NAME,
         ("sub.*", "TXT"): SkipReason.NAME,
-        ("dotted\\.label", "TXT"): SkipReason.NAME,
+        ("dotted\\046label", "TXT"): SkipReason.NAME,
         ("*.wild", "NS"): SkipReason.WILDCARD_DELEGATION,
         ("both", "CNAME"): SkipReason.CONFLICT,
         ("signed", "CNAME"): SkipReason.CONFLICT,

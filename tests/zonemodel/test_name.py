@@ -11,9 +11,11 @@ from zonemodel.name import (
     WireName,
     from_labels,
     is_within,
+    label_text,
     owner_fqdn,
     relative_to,
     to_wire,
+    validate_absolute_name,
     validate_domain_name,
     validate_name_length,
     validate_owner_name,
@@ -162,3 +164,29 @@ def test_name_length_includes_zone_name() -> None:
 def test_valid_domain_names_can_be_encoded(name: str) -> None:
     if validate_domain_name(name) is None:
         assert to_wire(name)
+
+
+@given(st.binary(min_size=1, max_size=50).filter(lambda octets: not octets.startswith(b"*")))
+def test_instance_name_can_have_any_octets(octets: bytes) -> None:
+    name = f"{label_text(octets)}._ipp._tcp"
+    assert validate_owner_name(name) is validate_absolute_name(f"{name}.example") is None
+    assert wire_labels(to_wire(name)) == [octets.lower(), b"_ipp", b"_tcp"]
+
+
+@pytest.mark.parametrize(
+    ("name", "problem"),
+    [
+        ("My Printer._ipp._tcp", 'use "my\\032printer._ipp._tcp"'),
+        ("\\097\\032._ipp._tcp", 'use "a\\032._ipp._tcp"'),  # A second spelling would bypass conflicts and grants.
+        ("\\042._ipp._tcp", "asterisk"),
+        ("a\\256._ipp._tcp", "invalid escape"),
+        ("a\\032" * 32 + "._ipp._tcp", "64 octets"),
+        ("\\032" * 62 + "._ipp._tcp", "including escapes"),
+        ("a\\032b._ipp._TCP", "lowercase"),
+        ("a\\032b.ipp", "invalid label"),
+        ("x.a\\032b._ipp._tcp", "invalid label"),
+    ],
+)
+def test_instance_name_has_one_spelling(name: str, problem: str) -> None:
+    assert problem in str(validate_owner_name(name))
+    assert validate_absolute_name(name) is not None

@@ -1,0 +1,62 @@
+"""Tests for the warnings about valid RecordSets."""
+
+from __future__ import annotations
+
+import pytest
+
+from controllers.core.webhook.mistakes import record_set_warnings
+
+
+def warnings(**spec: object) -> list[str]:
+    return list(record_set_warnings({"spec": {"name": "www", **spec}}, "t.example"))
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        (['( "v=DKIM1; " "p=abc" )'], "zone file syntax"),
+        (["( a b )"], "zone file syntax"),
+        (['"quoted"'], "zone file syntax"),
+        (['a" "b'], "zone file syntax"),
+        (["www 300 IN TXT a"], "zone file syntax"),
+        (["v=DMARC1\\; p=none"], "zone file syntax"),
+        (["v=spf1 a -all", "V=SPF1 mx -all"], "several SPF policies"),
+        (["v=spf1 include:a.test", "include:b.test -all"], "split into separate records"),
+        (["v=spf1 mx", "~all"], "split into separate records"),
+        (["v=spf1 include:a.testinclude:b.test -all"], "no space"),
+        (["v=spf1 mx-all"], "no space"),
+        (["v=spf1 a ip4:192.0.2.1 include:a.test -all", "apple-domain-verification=1", "mxid=1"], None),
+        (["include:b.test", "a catch-all"], None),
+        (['{"a": "b"}', "v=spf10", "v=spf1"], None),
+    ],
+)
+def test_text(values: list[str], expected: str | None) -> None:
+    found = warnings(type="TXT", txt={"values": values})
+    assert [str(expected) in each for each in found] == ([True] if expected else [])
+
+
+def test_strings_of_a_record_are_joined() -> None:
+    assert warnings(type="TXT", rdata=['"v=spf1 mx " "-all"']) == []
+    assert len(warnings(type="TXT", rdata=['"v=spf1 mx" "-all"'])) == 1
+    assert warnings(type="TXT", rdata=['"\\255"']) == []
+
+
+@pytest.mark.parametrize("name", ["_dmarc", "_dmarc.sub", "s1._domainkey"])
+def test_mail_policy_needs_one_record(name: str) -> None:
+    assert warnings(name=name, type="TXT", txt={"values": ["a"]}) == []
+    assert "exactly one record" in warnings(name=name, type="TXT", txt={"values": ["a", "b"]})[0]
+
+
+@pytest.mark.parametrize(
+    ("spec", "expected"),
+    [
+        ({"cname": {"target": "www.t.example"}}, "points to itself"),
+        ({"options": {"alias": {"dnsName": "www.t.example."}}}, "points to itself"),
+        ({"cname": {"target": "web.t.example.t.example"}}, '"web.t.example"?'),
+        ({"mx": {"records": [{"exchange": "t.example.t.example"}] * 2}}, '"t.example"?'),
+        ({"ns": {"nameServers": ["ns.t.example.t.example"]}}, "repeats the domain"),
+        ({"cname": {"target": "web.t.example"}}, None),
+    ],
+)
+def test_target(spec: dict[str, object], expected: str | None) -> None:
+    assert [str(expected) in each for each in warnings(**spec)] == ([True] if expected else [])
