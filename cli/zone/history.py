@@ -27,6 +27,7 @@ from controllers.api.zone_history import (
     RecordChange,
     Revision,
     ZoneHistorySpec,
+    archive_name,
     content_of,
     parse_history,
     record_checksum,
@@ -142,8 +143,12 @@ async def read_history(client: Client, zone: ObjectKey) -> History:
         seen.add(spec.revision)
         if spec.checksum == checksum or len(seen) > 2:  # A busy zone may never match.
             break
+    is_current = spec.checksum == checksum or len(seen) > 1
+    if spec.archived is not None:
+        with suppress(NotFound):
+            archive = await client.get(ZONE_HISTORIES, namespace=zone.namespace, name=archive_name(zone.name))
+            spec = spec.with_archive(parse_history(archive, meta))
     try:
-        is_current = spec.checksum == checksum or len(seen) > 1
         return History(spec.decode(), spec.revision, items, is_current, spec.dropped or {})
     except ValueError as error:
         raise CommandError(f"ZoneHistory {zone} is corrupt; it starts again with the next change") from error

@@ -1,4 +1,8 @@
-"""The ZoneHistory kind, a bounded log of the changes to a zone's records."""
+"""The ZoneHistory kind, a bounded log of the changes to a zone's records.
+
+The ZoneHistory with the Zone's name holds the latest revisions. When it outgrows MAX_RECENT_BYTES, they move to a second
+ZoneHistory, the *archive*, so that an ordinary edit rewrites only a few kilobytes.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from typing import Annotated, Any, Final
 from pydantic import Field
 
 from controllers.api.group import GROUP, VERSION
-from controllers.api.zone_unit import UnitRecordSet
+from controllers.api.zone_unit import UnitRecordSet, part_name
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from zonemodel.model import Model, encode_canonical
 from zonemodel.records import BODY_FIELDS
@@ -27,6 +31,8 @@ DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
 MAX_REVISIONS: Final = 1000
 MAX_STORED_BYTES: Final = 512 * 1024
 MAX_LOG_BYTES: Final = 8 * 1024 * 1024
+MAX_RECENT_BYTES: Final = 3 * 1024
+"""The size of `spec.log` above which revisions move to the archive. It holds about 50 ordinary edits."""
 _FILL: Final = 0.9
 """How full a log is after it was trimmed to a size limit. The rest spares the next changes from trimming."""
 CONTENT_FIELDS: Final = {"name", "type", "ttl", "options", *BODY_FIELDS}
@@ -84,6 +90,10 @@ class ZoneHistorySpec(Model):
             description="For each namespace that exceeded its share of the log, the latest revision that lacks its changes."
         ),
     ] = None
+    archived: Annotated[
+        int | None,
+        Field(ge=0, description="Latest revision that was moved to the archive, the ZoneHistory <zone>.part-1."),
+    ] = None
 
     def _lines(self) -> list[bytes]:
         with suppress(zlib.error):
@@ -99,12 +109,48 @@ class ZoneHistorySpec(Model):
 
     def extend(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec:
         """Append revisions. Over a limit, drop the oldest changes of the largest namespaces. Raises ValueError."""
-        log = _Log(self._lines() + [encode_canonical(each.dump()) + b"\n" for each in revisions], self.dropped or {})
+        log = _Log(self._lines() + _encode(revisions), self.dropped or {})
         text = log.fit()
         latest = revisions[-1] if revisions else Revision(number=self.revision, time=self.time, changes=())
         return ZoneHistorySpec(
             revision=latest.number, time=latest.time, checksum=checksum, log=text, dropped=log.dropped or None
         )
+
+    def extend_recent(self, revisions: Sequence[Revision], checksum: int) -> ZoneHistorySpec | None:
+        """Append at least one revision without trimming. Return None if that needs the archive. Raises ValueError."""
+        lines = self._lines() + _encode(revisions)
+        if len(lines) > MAX_REVISIONS or sum(map(len, lines)) > MAX_LOG_BYTES:
+            return None
+        text = _compress(lines)
+        if len(text) > MAX_RECENT_BYTES:
+            return None
+        latest = revisions[-1]
+        update = {"revision": latest.number, "time": latest.time, "checksum": checksum, "log": text}
+        return self.model_copy(update=update)
+
+    def with_archive(self, archive: ZoneHistorySpec | None) -> ZoneHistorySpec:
+        """Return the whole history. If the archive is missing, outdated or corrupt, it starts after the archived part."""
+        if self.archived is None:
+            return self
+        if archive is not None and archive.revision >= self.archived:
+            with suppress(ValueError):
+                # The archive is written first, so it can already hold these revisions and later ones.
+                later = [each for each in self.decode() if each.number > archive.revision]
+                return archive.extend(later, self.checksum if later else archive.checksum)
+        return self.model_copy(update={"archived": None})
+
+    def without_log(self) -> ZoneHistorySpec:
+        """Return the empty history that continues this one after it was stored as the archive."""
+        return ZoneHistorySpec(revision=self.revision, time=self.time, checksum=self.checksum, archived=self.revision)
+
+
+def archive_name(zone: str) -> str:
+    """Return the name of a Zone's archive. No Zone can have this name."""
+    return part_name(zone, 1)
+
+
+def _encode(revisions: Sequence[Revision]) -> list[bytes]:
+    return [encode_canonical(each.dump()) + b"\n" for each in revisions]
 
 
 @dataclass(frozen=True, slots=True)

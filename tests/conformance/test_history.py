@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,7 +14,14 @@ from cli.api.connection import CommandError
 from cli.zone.history import History, RollbackPlan, apply_rollback, format_content, plan_rollback, read_history
 from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import RECORD_SETS
-from controllers.api.zone_history import MAX_STORED_BYTES, ZONE_HISTORIES, RecordChange, Revision, ZoneHistorySpec
+from controllers.api.zone_history import (
+    MAX_STORED_BYTES,
+    ZONE_HISTORIES,
+    RecordChange,
+    Revision,
+    ZoneHistorySpec,
+    archive_name,
+)
 from kube.errors import Forbidden, Unavailable
 from kube.objects import ObjectKey, ResourceRef
 from tests.conformance.harness import (
@@ -150,6 +158,39 @@ def test_write_with_a_lost_response_is_recorded_once(harness: Harness, monkeypat
     for name in ("first", "second"):
         harness.publish(case.a(name))
     assert case.changes_after(0) == [("first", "create", "test"), ("second", "create", "test")]
+
+
+def test_large_history_is_archived_and_survives_an_interrupted_move(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    case = Scenario(harness)
+    apply, written = case.client.apply, []
+
+    async def fail_after_second_archiving(ref: ResourceRef, obj: Object, **kwargs: Any) -> Object:
+        if ref == ZONE_HISTORIES:
+            written.append("archive" if obj["metadata"]["name"] == archive_name(case.key.name) else "recent")
+            if written[-2:] == ["archive", "recent"] and written.count("archive") == 2:
+                raise Unavailable("timeout")
+        return await apply(ref, obj, **kwargs)
+
+    def publish(name: str, size_bytes: int) -> list[str]:
+        start = len(written)
+        harness.publish(
+            record_set(OWNER, case.zone, name, "TXT", base64.b64encode(random.randbytes(size_bytes)).decode())
+        )
+        case.history()
+        harness.wait_until_idle()
+        return written[start:]
+
+    case.history()
+    monkeypatch.setattr(case.client, "apply", fail_after_second_archiving)
+    assert publish("large", 2900) == ["archive", "recent"]
+    assert publish("small", 10) == ["recent"]
+    publish("interrupted", 2900)
+    publish("last", 10)
+    assert [name for name, _, _ in case.changes_after(0)] == ["interrupted", "large", "last", "small"]
+    assert [each.number for each in case.history().revisions] == [1, 2, 3, 4]
+    assert len(case.plan(0).steps) == 4
 
 
 @pytest.mark.slow

@@ -24,12 +24,14 @@ from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_history import (
     DELETED_BY_ANNOTATION,
+    MAX_RECENT_BYTES,
     MAX_REVISIONS,
     ZONE_HISTORIES,
     Content,
     RecordChange,
     Revision,
     ZoneHistorySpec,
+    archive_name,
     content_of,
     parse_history,
     record_checksum,
@@ -118,6 +120,18 @@ class _ZoneState:
         for batch in self.pending:
             batch.closes_at = 0.0  # Changes that arrive during the write start a new batch.
         return list(self.pending)
+
+
+@dataclass(frozen=True, slots=True)
+class _Stored:
+    """A ZoneHistory as it was read. `spec` is None if it is missing or an earlier Zone's.
+
+    `version` is empty if it is missing.
+    """
+
+    name: str
+    spec: ZoneHistorySpec | None
+    version: str
 
 
 class HistoryRecorder:
@@ -226,25 +240,52 @@ class HistoryRecorder:
         if zone is None or self._is_terminating(key.namespace):
             self._discard(key)
             return
-        stored, version = await self._read(zone)
-        spec = stored or ZoneHistorySpec()
-        batches = state.close_batches(spec.time)
+        recent = await self._read(zone.meta, key.name)
 
         # If the write fails, its outcome is unknown, so the next attempt must look for a gap.
-        is_continuous = stored is not None and state.stored_version == version
+        is_continuous = recent.spec is not None and state.stored_version == recent.version
         state.stored_version = None
         overflows = state.overflows
-        if not is_continuous:
-            spec = await self._close_gap(stored, state, batches)
-        if batches:
-            spec = await asyncio.to_thread(_append, spec, batches)
-        if spec is not stored:
-            written = await self._client.apply(ZONE_HISTORIES, _build_manifest(zone.meta, version, spec), force=True)
-            version = written["metadata"]["resourceVersion"]
+        appended = await self._append_recent(zone.meta, recent, state) if is_continuous else None
+        batches, version = appended or await self._rewrite(zone.meta, recent, state, is_continuous=is_continuous)
 
         state.pending = [batch for batch in state.pending if batch not in batches]
         if state.overflows == overflows:  # Otherwise a batch that follows this write may be lost.
             state.stored_version = version
+
+    async def _append_recent(
+        self, zone: ObjectMeta, recent: _Stored, state: _ZoneState
+    ) -> tuple[list[_Batch], str] | None:
+        """Store the pending batches, and return them with the new resourceVersion. Return None if they do not fit."""
+        assert recent.spec is not None, "a continuous history exists"
+        batches = state.close_batches(recent.spec.time)
+        if not batches:
+            return batches, recent.version
+        spec = await asyncio.to_thread(recent.spec.extend_recent, *_to_revisions(recent.spec, batches))
+        if spec is None:
+            return None
+        return batches, await self._write(zone, recent, spec)
+
+    async def _rewrite(
+        self, zone: ObjectMeta, recent: _Stored, state: _ZoneState, *, is_continuous: bool
+    ) -> tuple[list[_Batch], str]:
+        """Like `_append_recent`, but work on the whole history, so that it can be repaired, trimmed and archived."""
+        archive = await self._read(zone, archive_name(zone.name))
+        stored = await asyncio.to_thread(recent.spec.with_archive, archive.spec) if recent.spec else None
+        spec = stored or ZoneHistorySpec()
+        batches = state.close_batches(spec.time)
+        if not is_continuous:
+            spec = await self._close_gap(stored, state, batches)
+        if batches:
+            spec = await asyncio.to_thread(spec.extend, *_to_revisions(spec, batches))
+
+        # After an interrupted write, the archive is ahead, and new revisions must not reuse its numbers.
+        if recent.spec is not None and spec is stored and spec.revision == recent.spec.revision:
+            return batches, recent.version
+        if len(spec.log) > MAX_RECENT_BYTES:
+            await self._write(zone, archive, spec)
+            spec = spec.without_log()
+        return batches, await self._write(zone, recent, spec)
 
     def _is_terminating(self, namespace: str) -> bool:
         meta = self._informers.namespaces.get(ObjectKey("", namespace))
@@ -257,13 +298,17 @@ class HistoryRecorder:
         if not state.items:
             del self._zones[key]
 
-    async def _read(self, zone: Zone) -> tuple[ZoneHistorySpec | None, str]:
-        """Return a Zone's history, if it has one, and the resourceVersion that a write must replace, if any."""
+    async def _read(self, zone: ObjectMeta, name: str) -> _Stored:
         try:
-            obj = await self._client.get(ZONE_HISTORIES, namespace=zone.meta.namespace, name=zone.meta.name)
+            obj = await self._client.get(ZONE_HISTORIES, namespace=zone.namespace, name=name)
         except NotFound:
-            return None, ""
-        return parse_history(obj, zone.meta), obj["metadata"]["resourceVersion"]
+            return _Stored(name, None, "")
+        return _Stored(name, parse_history(obj, zone), obj["metadata"]["resourceVersion"])
+
+    async def _write(self, zone: ObjectMeta, old: _Stored, spec: ZoneHistorySpec) -> str:
+        """Replace a ZoneHistory unless it has changed since it was read. Return the new resourceVersion."""
+        written = await self._client.apply(ZONE_HISTORIES, _build_manifest(zone, old, spec), force=True)
+        return str(written["metadata"]["resourceVersion"])
 
     async def _close_gap(
         self, stored: ZoneHistorySpec | None, state: _ZoneState, batches: Sequence[_Batch]
@@ -310,12 +355,13 @@ def _changes_of(batches: Iterable[_Batch]) -> list[RecordChange]:
     return [change for batch in batches for change in batch.changes.values()]
 
 
-def _append(spec: ZoneHistorySpec, batches: Sequence[_Batch]) -> ZoneHistorySpec:
+def _to_revisions(spec: ZoneHistorySpec, batches: Sequence[_Batch]) -> tuple[list[Revision], int]:
+    """Return the revisions that follow `spec`, and the checksum after them."""
     revisions = [
         Revision(number=number, time=batch.time, changes=tuple(batch.changes.values()))
         for number, batch in enumerate(batches, spec.revision + 1)
     ]
-    return spec.extend(revisions, spec.checksum ^ _checksum_delta(_changes_of(batches)))
+    return revisions, spec.checksum ^ _checksum_delta(_changes_of(batches))
 
 
 async def _records_before(
@@ -351,7 +397,9 @@ def _find_source(meta: ObjectMeta) -> str | None:
     return "its owner object" if meta.owner_uids else None
 
 
-def _build_manifest(zone: ObjectMeta, version: str, spec: ZoneHistorySpec) -> dict[str, Any]:
+def _build_manifest(zone: ObjectMeta, old: _Stored, spec: ZoneHistorySpec) -> dict[str, Any]:
     owner = {"apiVersion": API_VERSION, "kind": ZONES.kind, "name": zone.name, "uid": zone.uid}
-    metadata = {**zone.key._asdict(), "ownerReferences": [owner], **({"resourceVersion": version} if version else {})}
+    metadata: dict[str, Any] = {"namespace": zone.namespace, "name": old.name, "ownerReferences": [owner]}
+    if old.version:
+        metadata["resourceVersion"] = old.version
     return {"apiVersion": API_VERSION, "kind": ZONE_HISTORIES.kind, "metadata": metadata, "spec": spec.dump()}

@@ -63,3 +63,48 @@ def test_gap_stays_marked_until_it_reaches_the_start_of_the_log(monkeypatch: pyt
         spec = append(spec, incomplete=True)
     assert len(spec.decode()) <= 4
     assert spec.dropped is None
+
+
+def revision(number: int, text: str = "x") -> Revision:
+    change = RecordChange(namespace="owner", record_set="r", new={"txt": text})
+    return Revision(number=number, time=f"t{number}", changes=(change,))
+
+
+def history(*stored: int) -> ZoneHistorySpec:
+    """Return a history with the given revisions. Its checksum is the number of the latest one."""
+    return ZoneHistorySpec().extend([revision(number) for number in stored], stored[-1])
+
+
+def test_recent_revisions_continue_the_archive() -> None:
+    archive = history(1, 2)
+    assert archive.without_log().with_archive(archive) == archive
+    recent = archive.without_log().extend_recent([revision(3)], 3)
+    assert recent is not None
+    assert (numbers(recent, "owner"), recent.archived) == ([3], 2)
+    assert recent.with_archive(archive) == history(1, 2, 3)
+
+
+def test_archive_that_is_ahead_after_an_interrupted_write_counts_alone() -> None:
+    recent = history(3).model_copy(update={"archived": 2})
+    assert recent.with_archive(history(1, 2, 3, 4)) == history(1, 2, 3, 4)
+
+
+@pytest.mark.parametrize(
+    "archive", [None, history(1), history(1, 2).model_copy(update={"log": "AAAA"})], ids=["missing", "old", "corrupt"]
+)
+def test_history_starts_after_an_unusable_archive(archive: ZoneHistorySpec | None) -> None:
+    assert history(3).model_copy(update={"archived": 2}).with_archive(archive) == history(3)
+
+
+def test_archive_of_a_deleted_history_is_ignored() -> None:
+    assert history(1).with_archive(history(1, 2, 3)) == history(1)
+
+
+def test_recent_revisions_are_never_trimmed(monkeypatch: pytest.MonkeyPatch) -> None:
+    recent = history(1)
+    assert recent.extend_recent([revision(2, noise(8))], 0) is None
+    monkeypatch.setattr("controllers.api.zone_history.MAX_LOG_BYTES", 1000)
+    assert recent.extend_recent([revision(2, "x" * 1000)], 0) is None
+    monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
+    assert recent.extend_recent([revision(2)], 0) is not None
+    assert recent.extend_recent([revision(2), revision(3)], 0) is None
