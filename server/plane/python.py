@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 
-from server.answer.matcher import CachingMatcher, Matcher
+from server.answer.matcher import Matcher
 from server.answer.rate_limit import ResponseRateLimiter
 from server.answer.responder import AnswerPolicy
 from server.config import Address, RateLimitConfig
@@ -26,7 +26,7 @@ class PythonPlane:
         """Run periodic cleanup. The Python data plane needs none."""
 
     def make_matcher(self, policy: AnswerPolicy) -> Matcher:
-        return (Matcher if policy.rotate_addresses else CachingMatcher)(self.catalog, policy)
+        return Matcher(self.catalog, policy)
 
     def make_limiter(self, config: RateLimitConfig) -> ResponseRateLimiter:
         return ResponseRateLimiter(config)

@@ -30,7 +30,6 @@ class Catalog:
         transfers: Transfer settings provided by each zone's source.
         change_handlers: Callbacks that run after a change takes effect.
         complete: Whether the initial sync is done. Until then, unknown zones get SERVFAIL instead of REFUSED.
-        generation: A number that increases with every change to the zones.
         out_of_zone_counts: Query counts for names outside all zones, and for removed zones.
     """
 
@@ -41,7 +40,6 @@ class Catalog:
         self.transfers: dict[WireName, Transfer] = {}
         self.change_handlers: list[ZoneChangeHandler] = []
         self.complete = False
-        self.generation = 0
         self.out_of_zone_counts = new_qtype_counts()
 
     def replace(self, zone: Zone, transfer: Transfer | None = None) -> None:
@@ -63,7 +61,6 @@ class Catalog:
 
     def remove(self, apex: WireName) -> None:
         """Stop serving a zone."""
-        self.generation += 1
         before = self.zones.pop(apex, None)
         self.transfers.pop(apex, None)
         if (counts := self.query_counts.pop(apex, None)) is not None:
@@ -71,7 +68,6 @@ class Catalog:
             self._notify_handlers(apex, before, None)
 
     def _put(self, apex: WireName, _zone: Zone | None, /) -> None:
-        self.generation += 1
         self.query_counts.setdefault(apex, new_qtype_counts())
 
     def _notify_handlers(self, apex: WireName, before: Zone | None, after: Zone | None) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-from itertools import product
 from pathlib import Path
 
 import dns.exception
@@ -12,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from server.answer.matcher import CachingMatcher, Matcher
+from server.answer.matcher import Matcher
 from server.answer.responder import META_TYPES
 from server.answer.response import MAX_TCP_BYTES
 from server.protocol.wire import Transport
@@ -40,16 +39,7 @@ def matcher() -> Matcher:
     catalog.complete = True
     for path in sorted(Path(ZONES).glob("*.zone")):
         catalog.replace(Zone(ZoneIndex.from_zone(read_zone_file(path, None))))
-    return CachingMatcher(catalog)
-
-
-@pytest.mark.parametrize("opt", [b"", b"\0\0\x29\x04\xd0" + bytes(6)], ids=["plain", "edns"])
-@pytest.mark.parametrize("name", NAMES[1:5:3], ids=["wildcard", "large"])
-def test_cache_matches_responder_for_every_single_byte_change(matcher: Matcher, name: bytes, opt: bytes) -> None:
-    valid = struct.pack("!6H", 1, 0, 1, 0, 0, bool(opt)) + name + b"\0\x10\0\x01" + opt
-    for position, value in product(range(len(valid)), range(256)):
-        packet = valid[:position] + bytes([value]) + valid[position + 1 :]
-        assert matcher.answer(packet, "192.0.2.1") == matcher.responder.respond(packet, "192.0.2.1", Transport.UDP)
+    return Matcher(catalog)
 
 
 @st.composite

@@ -10,12 +10,11 @@ import dns.rdatatype
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from server.answer.matcher import CachingMatcher, Matcher
+from server.answer.matcher import Matcher
 from server.protocol.wire import Reply
 from server.zone.catalog import Catalog
 from server.zone.index import ZoneIndex
 from server.zone.version import Zone
-from tests.effort import effort
 from tests.server import zone_strategy
 from zonemodel.rrset import RRset, ZoneData
 
@@ -74,17 +73,3 @@ def test_successive_rrset_edits_match_full_compile(zone: ZoneData, edits: list[R
         compiled = compiled.with_changes(changes)
         version = later
         assert compiled.index == Zone(ZoneIndex.from_zone(version)).index
-
-
-@settings(deadline=None, max_examples=effort(15, full=200))
-@given(st.lists(zone_strategy.zones, min_size=2, max_size=2), st.sampled_from(zone_strategy.TYPES))
-def test_cache_does_not_change_responses_or_counts(versions: list[ZoneData], rdtype: int) -> None:
-    catalogs = Catalog(), Catalog()
-    cached, reference = CachingMatcher(catalogs[0]), Matcher(catalogs[1])
-    for zone in versions:
-        for catalog in catalogs:
-            catalog.replace(Zone(ZoneIndex.from_zone(zone)))
-        names = [*zone_strategy.names_around(zone), b"\2ns" + zone.origin, b"\2xx" + zone.origin]
-        for name, qtype in itertools.product([*names, *map(bytes.upper, names)], {1, rdtype}):
-            assert cached.answer(query(name, qtype), CLIENT) == reference.answer(query(name, qtype), CLIENT)
-    assert catalogs[0].query_counts == catalogs[1].query_counts
