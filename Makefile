@@ -202,11 +202,16 @@ bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, 
 bench-tools: setup
 	@tools/system-packages bench/system-packages.txt
 
-bench-summary bench-admission bench-dnssec bench-edit bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
+bench-summary bench-admission bench-command bench-dnssec bench-edit bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
-bench-cluster: setup ## Benchmark the controllers on a real kube-apiserver
-	@tools/with-netns $(BIN)/python -m bench cluster
+.PHONY: bench-cluster-edit bench-sizing bench-command bench-peers
+bench-cluster bench-cluster-edit bench-sizing: bench-%: setup ## Run one benchmark on a real kube-apiserver
+	@tools/with-netns $(BIN)/python -m bench $*
+
+bench-peers: setup ## Build current versions of NSD and Knot for the comparisons
+	@tools/system-packages bench/peer-packages.txt
+	@bench/build-peers
 
 bench-coredns: setup ## Build CoreDNS to include it in the comparisons (needs Go)
 	@$(BIN)/python -m bench.coredns

@@ -7,13 +7,18 @@ from __future__ import annotations
 
 import argparse
 import fnmatch
+import inspect
 import sys
+from collections.abc import Mapping
+from pathlib import Path
 from types import ModuleType
-from typing import Final
+from typing import Any, Final
 
 from bench import (
     admission,
     cluster,
+    cluster_edit,
+    command,
     controllers,
     dnssec,
     edit,
@@ -24,17 +29,20 @@ from bench import (
     report,
     rfc2136,
     scaling,
+    sizing,
     summary,
     tls,
     transfer,
     update,
 )
-from bench.name_server import BIND, KNOT, NSD
+from bench.name_server import BIND, KNOT, NSD, prefer_programs_in, used_peers
 from bench.report import describe_machine
 
 _MODULES: Final[dict[str, ModuleType]] = {
     "admission": admission,
     "cluster": cluster,
+    "cluster-edit": cluster_edit,
+    "command": command,
     "controllers": controllers,
     "dnssec": dnssec,
     "edit": edit,
@@ -44,6 +52,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "qps": qps,
     "rfc2136": rfc2136,
     "scaling": scaling,
+    "sizing": sizing,
     "summary": summary,
     "tls": tls,
     "transfer": transfer,
@@ -55,6 +64,15 @@ _PEERS: Final = {"nsd": NSD, "knot": KNOT, "bind": BIND}
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__, argument_default=argparse.SUPPRESS)
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"Any of {', '.join(_MODULES)}. Default: all.")
+    parser.add_argument(
+        "--records", type=int, help="Number of RecordSets, for a shorter run of one benchmark. The page is not updated."
+    )
+    parser.add_argument(
+        "--peer-dir",
+        type=Path,
+        action="append",
+        help="Directory with the nsd, knotd or named to compare with. Default: those of `make bench-peers`, else PATH.",
+    )
     group = parser.add_argument_group("summary options", "With --workloads or --peers, the page is not updated.")
     group.add_argument("--workloads", dest="patterns", nargs="+", help=f"Globs for {', '.join(summary.WORKLOADS)}.")
     group.add_argument("--peers", nargs="+", choices=_PEERS, help="Servers to compare with. Default: nsd knot.")
@@ -62,28 +80,42 @@ def main() -> int:
     group.add_argument("--seconds", type=float, help="Duration of each query sample.")
     options = vars(parser.parse_args())
     names = options.pop("names", list(_MODULES))
+    directories = options.pop("peer_dir", [])
+    if missing := [each for each in directories if not each.is_dir()]:
+        parser.error(f"--peer-dir: {missing[0]} is not a directory")
+    prefer_programs_in(directories)
     unknown = [name for name in names if name not in _MODULES]
     unknown += (each for each in options.get("patterns", ()) if not fnmatch.filter(summary.WORKLOADS, each))
     if unknown:
         parser.error(f"unknown benchmark or workload {unknown[0]!r}; see --help")
-    if options and names != [report.SUMMARY]:
-        parser.error(f"options apply only to `python -m bench {report.SUMMARY}`")
+    for name in names:
+        if not options.keys() <= inspect.signature(_MODULES[name].measure).parameters.keys():
+            parser.error(f"an option does not apply to the benchmark {name}; see --help")
     if "peers" in options:
         options["peers"] = [_PEERS[name] for name in options["peers"]]
     print(f"machine: {describe_machine()}", flush=True)
-    missed = 0
-    for name in names:
-        print(f"\n{name}", flush=True)
-        measurements = []
-        for measurement in _MODULES[name].measure(**options):
-            print(f"  {measurement.format_line()}", flush=True)
-            measurements.append(measurement)
-        if name == report.SUMMARY:
-            print(f"\n{report.render_table(measurements)}")
-        if not options.keys() & {"patterns", "peers"}:
-            report.write(name, (_MODULES[name].__doc__ or "").strip(), measurements)
-        missed += sum(not measurement.passed for measurement in measurements)
-    return 1 if missed else 0
+    results = [_run(name, options) for name in names]
+    return 0 if all(results) else 1
+
+
+def _run(name: str, options: Mapping[str, Any]) -> bool:
+    """Run one benchmark, update its section of the page, and return whether it met its targets."""
+    print(f"\n{name}", flush=True)
+    used_peers.clear()
+    measurements = []
+    for measurement in _MODULES[name].measure(**options):
+        print(f"  {measurement.format_line()}", flush=True)
+        measurements.append(measurement)
+    if name == report.SUMMARY:
+        print(f"\n{report.render_table(measurements)}")
+    description = (_MODULES[name].__doc__ or "").strip()
+    if peers := "\n".join(f"- {each.describe()}" for each in used_peers.values()):
+        print(peers)
+        description += f"\n\nCompared with:\n\n{peers}"
+    is_partial = bool(options.keys() & {"patterns", "peers", "records"})
+    if measurements and not is_partial:
+        report.write(name, description, measurements)
+    return all(measurement.passed for measurement in measurements)
 
 
 if __name__ == "__main__":

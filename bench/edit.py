@@ -33,7 +33,7 @@ SMALL, LARGE = 100, 5000
 OPERATIONS: Final = ("update", "create", "delete")
 SAMPLES: Final = 21
 INTERVAL_S: Final = 1.0
-MAX_RATIO: Final = 2.0
+MAX_RATIO: Final = 1.5
 
 
 def measure() -> Iterator[Measurement]:
@@ -50,9 +50,8 @@ def measure() -> Iterator[Measurement]:
                 yield Measurement(
                     f"{operation} request to DNS response, {records} RecordSets: median", 1000 * median_s, "ms"
                 )
-            yield Measurement(
-                f"{operation}: {LARGE} / {SMALL} RecordSets", medians_s[LARGE] / medians_s[SMALL], "x", MAX_RATIO
-            )
+            title = f"{operation} request to DNS response: {LARGE} / {SMALL} RecordSets"
+            yield Measurement(title, medians_s[LARGE] / medians_s[SMALL], "x", MAX_RATIO, headline=True)
 
 
 async def measure_latencies(processes: Sequence[tuple[int, StandaloneProcess]], operation: str) -> list[float]:

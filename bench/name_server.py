@@ -7,6 +7,7 @@ dns-api: no NS records in positive answers, no rate limit for loopback clients a
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -31,6 +32,7 @@ START_TIMEOUT_S: Final = 120.0
 STOP_TIMEOUT_S: Final = 10.0
 _POLL_INTERVAL_S: Final = 0.005
 ROOT: Final = Path(__file__).resolve().parents[1]
+BUILT_PEERS: Final = ROOT / ".tools" / "peers" / "sbin"
 
 Command = Callable[[Path, Path, int], Sequence[str]]
 """A function of (directory, zone file, port) that writes the configuration and returns the command line."""
@@ -38,20 +40,47 @@ Command = Callable[[Path, Path, int], Sequence[str]]
 
 @dataclass(frozen=True, slots=True)
 class NameServer:
-    """A server to benchmark. `outstanding` is the number of in-flight queries that it handles without loss."""
+    """A server to benchmark. `outstanding` is the number of in-flight queries that it handles without loss.
+
+    `version_flag` makes the program print its version and, if it can, the options that it was built with.
+    """
 
     name: str
     program: str
     command: Command
     outstanding: int = 500
     environment: dict[str, str] = field(default_factory=dict)
+    version_flag: str = ""
 
     @property
     def is_installed(self) -> bool:
         return shutil.which(self.program) is not None
 
+    def describe(self) -> str:
+        """Return the program's version and the features that its build enables or disables."""
+        done = subprocess.run([self.program, self.version_flag], capture_output=True, text=True, check=False)
+        return describe_build(self.name, done.stdout + done.stderr)
+
     def with_flags(self, *flags: str) -> NameServer:
         return replace(self, command=lambda *arguments: (*self.command(*arguments), *flags))
+
+
+def describe_build(name: str, output: str) -> str:
+    version = re.search(r"\d+\.\d+\.\d+", output)
+    options = dict.fromkeys(re.findall(r"--(?:en|dis)able-[\w=-]+", output))
+    built_with = f"built with `{' '.join(options)}`" if options else "which does not report its build options"
+    return f"{name} {version[0] if version else 'of an unknown version'}, {built_with}"
+
+
+def prefer_programs_in(directories: Sequence[Path]) -> None:
+    """Look for the peers in `directories`, then among those that `bench/build-peers` built, and then on PATH."""
+    os.environ["PATH"] = os.pathsep.join(
+        [*(str(each.absolute()) for each in (*directories, BUILT_PEERS)), os.environ["PATH"]]
+    )
+
+
+used_peers: Final[dict[str, NameServer]] = {}
+"""The peers that `run_server` has started, by program. The report describes them."""
 
 
 @contextmanager
@@ -166,12 +195,12 @@ def _powerdns(cache_ttl_s: int) -> Command:
 
 DNS_API: Final = NameServer("dns-api", sys.executable, _dns_api)
 DNS_API_PYTHON: Final = NameServer("dns-api in Python", sys.executable, _dns_api, 200, {"DNS_API_PURE_PYTHON": "1"})
-NSD: Final = NameServer("NSD", "nsd", _nsd)
-KNOT: Final = NameServer("Knot", "knotd", _knot)
-BIND: Final = NameServer("BIND", "named", _bind, 200)
-POWERDNS: Final = NameServer("PowerDNS", "pdns_server", _powerdns(20), 200)
+NSD: Final = NameServer("NSD", "nsd", _nsd, version_flag="-v")
+KNOT: Final = NameServer("Knot", "knotd", _knot, version_flag="-VV")
+BIND: Final = NameServer("BIND", "named", _bind, 200, version_flag="-V")
+POWERDNS: Final = NameServer("PowerDNS", "pdns_server", _powerdns(20), 200, version_flag="--version")
 POWERDNS_UNCACHED: Final = NameServer("PowerDNS, no packet cache", "pdns_server", _powerdns(0), 200)
-COREDNS: Final = NameServer("CoreDNS", str(coredns.BINARY), _coredns, 200, {"GOMAXPROCS": "1"})
+COREDNS: Final = NameServer("CoreDNS", str(coredns.BINARY), _coredns, 200, {"GOMAXPROCS": "1"}, "-version")
 PEERS: Final = (NSD, KNOT, BIND, POWERDNS, POWERDNS_UNCACHED, COREDNS)
 
 
@@ -216,6 +245,8 @@ class ServerProcess:
 def run_server(server: NameServer, directory: Path, zone: Path, owner: str = "") -> Iterator[ServerProcess]:
     """Start a server pinned to one core, and wait until it answers for `owner` (by default, the apex)."""
     directory.mkdir(parents=True, exist_ok=True)
+    if server.version_flag:
+        used_peers[server.program] = server
     port = free_port()
     command = ("taskset", "-c", str(SERVER_CORE), *server.command(directory, zone, port))
     with (directory / "log").open("wb") as log:

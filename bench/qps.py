@@ -23,7 +23,6 @@ from bench.name_server import (
     NSD,
     PEERS,
     POWERDNS,
-    POWERDNS_UNCACHED,
     NameServer,
     ServerProcess,
     run_server,
@@ -102,11 +101,6 @@ def _ratios(samples: Samples) -> Iterator[Measurement]:
             yield Measurement(f"queries per second, {DNS_API.name} / {name}", ratio, "x", at_least=target)
             cpu = median(samples.cpu_us[name]) / median(samples.cpu_us[DNS_API.name])
             yield Measurement(f"responses per CPU second, {DNS_API.name} / {name}", cpu, "x")
-    if POWERDNS_UNCACHED.name in samples.p99_us:
-        ratio = samples.rate(DNS_API_PYTHON.name) / samples.rate(POWERDNS_UNCACHED.name)
-        yield Measurement(
-            f"queries per second, {DNS_API_PYTHON.name} / {POWERDNS_UNCACHED.name}", ratio, "x", at_least=1.0
-        )
     if NSD.name in samples.p99_us:
         ratio = median(samples.p99_us[DNS_API.name]) / median(samples.p99_us[NSD.name])
         yield Measurement(f"p99 latency at {LATENCY_QPS} qps, {DNS_API.name} / {NSD.name}", ratio, "x", at_most=1.0)

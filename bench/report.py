@@ -27,6 +27,8 @@ class Measurement:
     label: str = ""
     servers: Mapping[str, float] = field(default_factory=dict)
     """The result of each server, if `value` compares them. With a `label`, it appears in the README's chart."""
+    headline: bool = False
+    """Whether the summary repeats this result, in its table of the cost of changes."""
 
     @property
     def passed(self) -> bool:
@@ -52,6 +54,16 @@ class Measurement:
 def chart_point(chart: str, label: str, value: float, unit: str) -> Measurement:
     """Create a measurement that is plotted and has no target."""
     return Measurement(f"{label}: {chart}", value, unit, chart=chart, label=label)
+
+
+def compare(title: str, results: Mapping[str, float], unit: str, at_most: float) -> list[Measurement]:
+    """Return two named results, and the ratio of the first to the second as a headline with a target."""
+    (name, value), (base_name, base) = results.items()
+    return [
+        Measurement(f"{title}: {name}", value, unit),
+        Measurement(f"{title}: {base_name}", base, unit),
+        Measurement(f"{title}: {name} / {base_name}", value / base, "x", at_most, headline=True),
+    ]
 
 
 def percentile(values: Sequence[float], fraction: float) -> float:
@@ -87,13 +99,16 @@ _PREAMBLE: Final = """# Benchmarks
 The benchmarks generate this page. To rerun one and update its section, use `make bench-NAME`.
 To run only some workloads, see `python -m bench --help`.
 
-The other name servers are Debian's packages, except for CoreDNS, which is built from source. `bench/name_server.py`
-configures them and pins them to one core. Each round runs every server in turn, and the tables show the median of all
+Each section names the versions and build options of the other name servers. `make bench-peers` builds current versions of
+NSD and Knot for speed, and `--peer-dir` selects other binaries. Without either, the benchmarks use Debian's packages, whose
+NSD has assertions enabled and lacks `recvmmsg`. `bench/name_server.py` configures the servers and pins them to one core.
+Each round runs every server in turn, and the tables show the median of all
 rounds. UDP load comes from `bench/generator`, because dnsperf peaks at about 165,000 queries per second on one core.
 
 In the tables, `k` means thousands, `us` means microseconds, and `A / B` is the ratio of two results.
 """
 
+_HEADLINES: Final = "### Cost of changes"
 _WIDTH: Final = 720
 _ROW: Final = 17
 _LABEL: Final = 300
@@ -132,7 +147,19 @@ def _replace_section(text: str, name: str, section: str) -> str:
     """Return the summary and then the other sections by name, with one replaced or added."""
     parts = {found[3:].partition("\n")[0]: found.strip() for found in re.split(r"(?m)^(?=## )", text)[1:]}
     parts[name] = section
-    return "\n\n".join(parts[each] for each in sorted(parts, key=lambda each: (each != SUMMARY, each))) + "\n"
+    summary = parts.pop(SUMMARY, f"## {SUMMARY}").partition(_HEADLINES)[0].strip()
+    others = dict(sorted(parts.items()))
+    return "\n\n".join([summary, *_render_headlines(others), *others.values()]) + "\n"
+
+
+def _render_headlines(sections: Mapping[str, str]) -> list[str]:
+    """Return the heading and the table that repeat the bold rows of other sections, or nothing if there are none."""
+    rows = []
+    for name, section in sections.items():
+        for title, cells in re.findall(r"(?m)^\| \*\*(.+)\*\* \|(.*)\|$", section):
+            rows.append(f"| [{name}](#{name}) | {title} |{'|'.join(cells.split('|')[-3:])}|")
+    table = ["| Benchmark | Measurement | Value | Target | Result |", "|---|---|---:|---|---|", *rows]
+    return [_HEADLINES, "\n".join(table)] if rows else []
 
 
 def render_table(measurements: Sequence[Measurement]) -> str:
@@ -142,7 +169,8 @@ def render_table(measurements: Sequence[Measurement]) -> str:
     rows = [f"| {' | '.join(header)} |", f"|---|{'---:|' * (len(servers) + 1)}---|---|"]
     for each in measurements:
         results = "".join(f" {each.servers[name]:,.2f} |" if name in each.servers else " |" for name in servers)
-        rows.append(f"| {each.name} |{results} {each.value:,.2f} {each.unit} | {each.target} | {each.result} |")
+        title = f"**{each.name}**" if each.headline else each.name
+        rows.append(f"| {title} |{results} {each.value:,.2f} {each.unit} | {each.target} | {each.result} |")
     return "\n".join(rows)
 
 

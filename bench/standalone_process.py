@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Final
 
+from bench import usage
+
 START_TIMEOUT_S: Final = 60
 
 
@@ -27,16 +29,11 @@ class StandaloneProcess:
 
     def peak_memory_mb(self) -> float:
         """Return the peak resident set size (VmHWM)."""
-        return self._memory_mb("VmHWM")
+        return usage.peak_memory_mb(self.process.pid)
 
     def memory_mb(self) -> float:
         """Return the current resident set size."""
-        return self._memory_mb("VmRSS")
-
-    def _memory_mb(self, field: str) -> float:
-        status = Path(f"/proc/{self.process.pid}/status").read_text(encoding="ascii")
-        line = next(line for line in status.splitlines() if line.startswith(f"{field}:"))
-        return int(line.split()[1]) / 1024
+        return usage.memory_mb(self.process.pid)
 
 
 @contextmanager

@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Sequence
+from contextlib import aclosing, suppress
 from pathlib import Path
 from typing import Any, Final
 
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
-from kube.client import Client
+from kube.client import Client, WatchEventType
 from kube.config import connect
+from kube.errors import Gone
+from kube.objects import ResourceRef
 from zonemodel.hosted_zone import GROUP as HOSTED
 
 NAMESPACE: Final = "default"
@@ -55,7 +58,7 @@ def _manifest(kind: str, name: str, spec: dict[str, Any]) -> dict[str, Any]:
 
 
 CONCURRENCY: Final = 16
-POLL_S: Final = 0.25
+EDIT_TIMEOUT_S: Final = 60.0
 
 
 async def apply_zones(client: Client, zones: int, records_per_zone: int) -> None:
@@ -67,27 +70,70 @@ async def apply_zones(client: Client, zones: int, records_per_zone: int) -> None
     await create_all(client, claims)
 
 
-async def create_all(client: Client, claims: Sequence[dict[str, Any]]) -> None:
-    """Create RecordSets concurrently."""
-    semaphore = asyncio.Semaphore(CONCURRENCY)
+async def create_all(client: Client, manifests: Sequence[dict[str, Any]], ref: ResourceRef = RECORD_SETS) -> None:
+    """Create objects concurrently."""
+    remaining = iter(manifests)
 
-    async def create(claim: dict[str, Any]) -> None:
-        async with semaphore:
-            await client.create(RECORD_SETS, claim)
+    async def create() -> None:
+        for manifest in remaining:
+            await client.create(ref, manifest)
 
     async with asyncio.TaskGroup() as tasks:
-        for claim in claims:
-            tasks.create_task(create(claim))
+        for _ in range(CONCURRENCY):
+            tasks.create_task(create())
 
 
-async def wait_until_programmed(client: Client, count: int, timeout_s: float, poll_s: float = POLL_S) -> None:
-    """Poll until `count` RecordSets are Programmed at their current generation, or raise TimeoutError."""
+async def edit_record(client: Client, zone_number: int, number: int, address: str) -> dict[str, Any]:
+    """Change the address of a RecordSet, and return the object."""
+    name = record_set(zone_number, number)["metadata"]["name"]
+    patch = {"spec": {"a": {"addresses": [address]}}}
+    return await client.patch_merge(RECORD_SETS, patch, name=name, namespace=NAMESPACE)
+
+
+async def wait_for_edit(client: Client, edited: dict[str, Any], timeout_s: float = EDIT_TIMEOUT_S) -> None:
+    """Wait until the result of `edit_record` is Programmed, or raise TimeoutError."""
+    metadata = edited["metadata"]
+    events = client.watch(
+        RECORD_SETS,
+        namespace=NAMESPACE,
+        resource_version=metadata["resourceVersion"],
+        field_selector=f"metadata.name={metadata['name']}",
+        timeout_s=timeout_s,
+        bookmarks=False,
+    )
+    async with aclosing(events):
+        async for event in events:
+            if _is_programmed(event.object):
+                return
+    raise TimeoutError(f"RecordSet {metadata['name']} was not Programmed within {timeout_s:g} s")
+
+
+async def wait_until_programmed(client: Client, count: int, timeout_s: float) -> None:
+    """Wait until `count` RecordSets are Programmed at their current generation, or raise TimeoutError."""
     async with asyncio.timeout(timeout_s):
         while True:
-            claims = (await client.list(RECORD_SETS, namespace=NAMESPACE)).items
-            if sum(map(_is_programmed, claims)) >= count:
-                return
-            await asyncio.sleep(poll_s)
+            with suppress(Gone):
+                if await _watch_until_programmed(client, count):
+                    return
+
+
+async def _watch_until_programmed(client: Client, count: int) -> bool:
+    """Return False if the watch ends first. Polling would cost the API server more than the work that is measured."""
+    programmed: set[str] = set()
+    async for page in client.list_pages(RECORD_SETS, namespace=NAMESPACE):
+        programmed.update(each["metadata"]["name"] for each in page.items if _is_programmed(each))
+        version = page.resource_version
+    if len(programmed) >= count:
+        return True
+    events = client.watch(RECORD_SETS, namespace=NAMESPACE, resource_version=version, bookmarks=False)
+    async with aclosing(events):
+        async for event in events:
+            programmed.discard(event.object["metadata"]["name"])
+            if event.type is not WatchEventType.DELETED and _is_programmed(event.object):
+                programmed.add(event.object["metadata"]["name"])
+            if len(programmed) >= count:
+                return True
+    return False
 
 
 def run_workload(kubeconfig: Path, zones: int, records_per_zone: int, timeout_s: float) -> tuple[float, float]:

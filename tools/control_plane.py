@@ -56,7 +56,7 @@ class ControlPlane:
         self.token = secrets.token_hex(16)
         self.port, etcd_port, peer_port = free_port(), free_port(), free_port()
         self.kubeconfig = folder / "kubeconfig"
-        self._etcd_url = f"http://{HOST}:{etcd_port}"
+        self.etcd_url = f"http://{HOST}:{etcd_port}"
         self._authority = CertificateAuthority()
         self._write_keys()
         self.write_kubeconfig(self.kubeconfig, self.token)
@@ -142,7 +142,7 @@ class ControlPlane:
         return json.loads(text) if text.startswith(b"{") else text
 
     def _etcd(self, path: str, body: object) -> Any:
-        request = urllib.request.Request(f"{self._etcd_url}/v3/{path}", json.dumps(body).encode())
+        request = urllib.request.Request(f"{self.etcd_url}/v3/{path}", json.dumps(body).encode())
         with urllib.request.urlopen(request, timeout=REQUEST_TIMEOUT_S) as answer:
             return json.load(answer)
 
@@ -182,8 +182,8 @@ class ControlPlane:
     def _etcd_args(self, peer_url: str) -> Sequence[str]:
         return [
             f"--data-dir={self.folder}/etcd",
-            f"--listen-client-urls={self._etcd_url}",
-            f"--advertise-client-urls={self._etcd_url}",
+            f"--listen-client-urls={self.etcd_url}",
+            f"--advertise-client-urls={self.etcd_url}",
             f"--listen-peer-urls={peer_url}",
             f"--initial-advertise-peer-urls={peer_url}",
             f"--initial-cluster=default={peer_url}",
@@ -203,7 +203,7 @@ class ControlPlane:
     def _api_args(self) -> Sequence[str]:
         key = self.folder / "service-account.key"
         return [
-            f"--etcd-servers={self._etcd_url}",
+            f"--etcd-servers={self.etcd_url}",
             f"--secure-port={self.port}",
             *self._network_args(),
             f"--tls-cert-file={self.folder}/serving/tls.crt",

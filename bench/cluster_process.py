@@ -1,0 +1,138 @@
+"""Run the manager and a name server on a real kube-apiserver and etcd, with the admission webhooks installed.
+
+kube-apiserver rejects loopback endpoints, so these benchmarks run under `tools/with-netns`. They need the control plane
+binaries from `make tools`.
+"""
+
+from __future__ import annotations
+
+import base64
+import os
+import sys
+import tempfile
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack, asynccontextmanager, contextmanager
+from pathlib import Path
+from typing import Any, Final
+
+from bench.usage import read_metric, responds
+from controllers.api.group import DNSSEC_NAMESPACE
+from controllers.core.webhook.manifests import CONFIGURATION_NAME
+from controllers.manifests import manifest_files
+from kube.client import Client
+from kube.config import connect
+from kube.objects import ResourceRef
+from standalone.up.config import SERVER_NAME, SYSTEM_NAMESPACE
+from standalone.up.install import install, publish_server_endpoint
+from tools.certificates import CertificateAuthority, KeyPairFiles
+from tools.control_plane import HOST, ControlPlane, run_control_plane
+from tools.polling import poll_until
+from tools.ports import free_port
+from tools.process import ManagedProcess
+
+BIN_DIR: Final = Path(os.environ.get("DNS_API_KUBE_PROGRAMS", Path(sys.prefix) / "bin"))
+ADDRESS_VARIABLE: Final = "DNS_API_HOST_ADDRESS"
+START_TIMEOUT_S: Final = 300.0
+WEBHOOKS: Final = ResourceRef(
+    "admissionregistration.k8s.io",
+    "v1",
+    "validatingwebhookconfigurations",
+    "ValidatingWebhookConfiguration",
+    namespaced=False,
+)
+_CLI: Final = (sys.executable, "-m", "cli.main")
+
+
+def is_available() -> bool:
+    """Return whether a control plane can run, and print the reason if not."""
+    if not (BIN_DIR / "kube-apiserver").exists():
+        print(f"  skipped: {BIN_DIR / 'kube-apiserver'} not found; run `make tools`", flush=True)
+        return False
+    if ADDRESS_VARIABLE not in os.environ:
+        print("  skipped: run this benchmark under tools/with-netns", flush=True)
+        return False
+    return True
+
+
+class Cluster:
+    """A control plane with dns-api. The manager and the name server run only between `start` and `stop`."""
+
+    def __init__(self, plane: ControlPlane) -> None:
+        self.plane = plane
+        self._address = os.environ[ADDRESS_VARIABLE]
+        self._dns_port, self._webhook_port, self._metrics_port = free_port(), free_port(), free_port()
+        self._authority = CertificateAuthority()
+        certificates = KeyPairFiles(plane.folder / "webhook")
+        certificates.directory.mkdir()
+        self._authority.write(certificates, 2, HOST)
+        self.server = self._process("server", f"--listen={self._address}:{self._dns_port}", f"--name={SERVER_NAME}")
+        self.manager = self._process(
+            "manager",
+            "--hosted-controller-enabled",
+            f"--hosted-dnssec-namespace={DNSSEC_NAMESPACE}",
+            f"--webhook-listen={HOST}:{self._webhook_port}",
+            f"--webhook-cert-dir={certificates.directory}",
+            f"--metrics-listen={HOST}:{self._metrics_port}",
+        )
+
+    @asynccontextmanager
+    async def connect(self) -> AsyncIterator[Client]:
+        """Connect as an administrator, and install the CRDs and Providers."""
+        async with connect(self.plane.kubeconfig, field_manager="bench") as client:
+            await install(client)
+            await publish_server_endpoint(client, self._address, self._dns_port)
+            yield client
+
+    async def start(self, client: Client) -> None:
+        """Start dns-api, and install its webhooks once they are served."""
+        self.server.start()
+        self.start_manager()
+        await client.apply(WEBHOOKS, self._webhook_configuration())
+
+    async def stop(self, client: Client) -> None:
+        await client.delete(WEBHOOKS, name=CONFIGURATION_NAME)
+        self.manager.stop()
+        self.server.stop()
+
+    def start_manager(self) -> None:
+        """Start the manager, and wait until it has filled its caches."""
+        self.manager.start()
+        poll_until(self._is_manager_ready, "the manager to become ready", START_TIMEOUT_S)
+
+    def etcd_metric(self, name: str) -> float:
+        return read_metric(f"{self.plane.etcd_url}/metrics", name)
+
+    def written_bytes(self) -> float:
+        """Return the total size of the keys and values that were written to etcd."""
+        return self.etcd_metric("etcd_debugging_mvcc_total_put_size_in_bytes")
+
+    def writes(self) -> float:
+        """Return the number of changes to objects in etcd."""
+        return self.etcd_metric("etcd_debugging_mvcc_current_revision")
+
+    def _is_manager_ready(self) -> bool:
+        self.manager.assert_running()
+        return responds(f"http://{HOST}:{self._metrics_port}/readyz")
+
+    def _process(self, name: str, *arguments: str) -> ManagedProcess:
+        command = [*_CLI, name, *arguments, f"--kubeconfig={self.plane.kubeconfig}"]
+        environment = {"POD_NAME": name, "POD_NAMESPACE": SYSTEM_NAMESPACE}
+        return ManagedProcess(command, self.plane.folder / f"{name}.log", environment)
+
+    def _webhook_configuration(self) -> dict[str, Any]:
+        """Return the project's configuration, with a URL in place of the Service."""
+        configuration = dict(dict(manifest_files())["webhook/configuration.yaml"])
+        for webhook in configuration["webhooks"]:
+            url = f"https://{HOST}:{self._webhook_port}{webhook['clientConfig']['service']['path']}"
+            webhook["clientConfig"] = {"url": url, "caBundle": base64.b64encode(self._authority.pem).decode()}
+        return configuration
+
+
+@contextmanager
+def run_cluster() -> Iterator[Cluster]:
+    with ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="dns-api-bench-")))
+        cluster = Cluster(stack.enter_context(run_control_plane(BIN_DIR, directory)))
+        stack.callback(cluster.server.stop)
+        stack.callback(cluster.manager.stop)
+        yield cluster

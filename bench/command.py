@@ -1,0 +1,41 @@
+"""CPU time of `dns-api record list` and of `kubectl get recordsets`, in a zone of ten RecordSets. It is mostly start-up."""
+
+from __future__ import annotations
+
+import os
+import resource
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from bench.edit import find_kubectl
+from bench.report import Measurement, compare, median
+from bench.standalone_process import run_standalone
+from bench.workload import run_workload
+
+RECORDS: Final = 10
+ROUNDS: Final = 11
+MAX_RATIO: Final = 5.0
+
+
+def measure() -> Iterator[Measurement]:
+    with run_standalone() as standalone:
+        run_workload(standalone.kubeconfig, 1, RECORDS, 60.0)
+        target = f"--kubeconfig={standalone.kubeconfig}"
+        cache = f"--cache-dir={standalone.directory / 'kubectl'}"
+        commands = {
+            "`record list`": (sys.executable, "-m", "dns_api", "record", "list", target),
+            "`kubectl get`": (find_kubectl(), "get", "recordsets", target, cache),
+        }
+        rounds = [{name: _cpu_ms(command) for name, command in commands.items()} for _ in range(ROUNDS)]
+    yield from compare("CPU", {name: median([each[name] for each in rounds]) for name in commands}, "ms", MAX_RATIO)
+
+
+def _cpu_ms(command: Sequence[str]) -> float:
+    # An installed package has its bytecode. Without a cache, every run would compile the sources.
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, env=environment)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)

@@ -1,0 +1,52 @@
+"""The CPU time, memory and metrics of a running process."""
+
+from __future__ import annotations
+
+import os
+import urllib.request
+from pathlib import Path
+from typing import Final
+
+_TIMEOUT_S: Final = 30.0
+
+
+def cpu_s(pid: int) -> float:
+    """Return the user and system CPU time of a process, without its children."""
+    fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii").rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def memory_mb(pid: int) -> float:
+    """Return the resident set size."""
+    return _status_mb(pid, "VmRSS")
+
+
+def peak_memory_mb(pid: int) -> float:
+    """Return the largest resident set size since the start, or since `reset_peak_memory`."""
+    return _status_mb(pid, "VmHWM")
+
+
+def reset_peak_memory(pid: int) -> None:
+    Path(f"/proc/{pid}/clear_refs").write_text("5", encoding="ascii")  # See proc_pid_clear_refs(5).
+
+
+def _status_mb(pid: int, field: str) -> float:
+    status = Path(f"/proc/{pid}/status").read_text(encoding="ascii")
+    line = next(line for line in status.splitlines() if line.startswith(f"{field}:"))
+    return int(line.split()[1]) / 1024
+
+
+def read_metric(url: str, name: str) -> float:
+    """Return the value of a Prometheus metric that has no labels."""
+    with urllib.request.urlopen(url, timeout=_TIMEOUT_S) as response:
+        lines = response.read().decode().splitlines()
+    return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
+
+
+def responds(url: str) -> bool:
+    """Return whether a GET request succeeds."""
+    try:
+        with urllib.request.urlopen(url, timeout=_TIMEOUT_S):
+            return True
+    except OSError:
+        return False
