@@ -10,7 +10,7 @@ import asyncio
 import secrets
 import socket
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
@@ -46,13 +46,19 @@ class EventType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class EventPolicy:
-    """Queue size, global and per-object rate limits, and the window for aggregating repeats."""
+    """Queue size, global and per-object rate limits, and the window for aggregating repeats.
+
+    The `normal_` limits apply to the Normal Events of one kind of object in one namespace. Without them, a bulk load
+    writes more Events than RecordSets, and they delay every Warning.
+    """
 
     max_pending: int = 2000
     rate_per_s: float = 50.0
     burst: int = 200
     object_rate_per_s: float = 1 / 60
     object_burst: int = 25
+    normal_rate_per_s: float = 2.0
+    normal_burst: int = 200
     repeat_window_s: float = 600.0
 
 
@@ -85,6 +91,25 @@ class _RecordedEvent:
     recorded_at: float
 
 
+class _KeyedRateLimit:
+    """A token bucket for each key. Beyond _CACHE_SIZE keys, the least recently used one is forgotten."""
+
+    def __init__(self, rate_per_s: float, burst: int) -> None:
+        self._rate_per_s = rate_per_s
+        self._burst = burst
+        self._buckets: OrderedDict[Hashable, TokenBucket] = OrderedDict()
+
+    def try_acquire(self, key: Hashable) -> bool:
+        now = asyncio.get_running_loop().time()
+        bucket = self._buckets.get(key)
+        if bucket is None:
+            bucket = self._buckets[key] = TokenBucket(self._rate_per_s, self._burst, now)
+        self._buckets.move_to_end(key)
+        if len(self._buckets) > _CACHE_SIZE:
+            self._buckets.popitem(last=False)
+        return bucket.try_acquire(now)
+
+
 class EventRecorder:
     """An asynchronous Event writer. `event` queues Events and `run` writes them."""
 
@@ -104,7 +129,8 @@ class EventRecorder:
         self._clock = clock
         self._pending: OrderedDict[_EventKey, _PendingEvent] = OrderedDict()
         self._recorded: OrderedDict[_EventKey, _RecordedEvent] = OrderedDict()
-        self._object_buckets: OrderedDict[ObjectReference, TokenBucket] = OrderedDict()
+        self._object_limit = _KeyedRateLimit(self._policy.object_rate_per_s, self._policy.object_burst)
+        self._normal_limit = _KeyedRateLimit(self._policy.normal_rate_per_s, self._policy.normal_burst)
         self._wake = asyncio.Event()
 
     @property
@@ -122,14 +148,16 @@ class EventRecorder:
     ) -> None:
         """Queue an Event about `regarding`, optionally referencing a `related` object."""
         event_key = _EventKey(regarding, EventType(type), reason, message[:_MAX_MESSAGE_CHARS], related)
-        now = self._clock()
+        now, group = self._clock(), (regarding.namespace, regarding.kind)
         if (pending := self._pending.get(event_key)) is not None:
             pending.count += 1
             pending.last = now
         elif len(self._pending) >= self._policy.max_pending:
             metrics.EVENTS_DROPPED.labels("queue full").inc()
-        elif not self._acquire_object_token(regarding):
+        elif not self._object_limit.try_acquire(regarding):
             metrics.EVENTS_DROPPED.labels("too many about one object").inc()
+        elif event_key.type is EventType.NORMAL and not self._normal_limit.try_acquire(group):
+            metrics.EVENTS_DROPPED.labels("too many in one namespace").inc()
         else:
             self._pending[event_key] = _PendingEvent(now, now)
             self._wake.set()
@@ -145,17 +173,6 @@ class EventRecorder:
                 event_key, pending = self._pending.popitem(last=False)
                 await self._write_with_retry(event_key, pending)
             self._wake.clear()
-
-    def _acquire_object_token(self, regarding: ObjectReference) -> bool:
-        now = asyncio.get_running_loop().time()
-        bucket = self._object_buckets.get(regarding)
-        if bucket is None:
-            bucket = TokenBucket(self._policy.object_rate_per_s, self._policy.object_burst, now)
-            self._object_buckets[regarding] = bucket
-        self._object_buckets.move_to_end(regarding)
-        if len(self._object_buckets) > _CACHE_SIZE:
-            self._object_buckets.popitem(last=False)
-        return bucket.try_acquire(now)
 
     async def _write_with_retry(self, event_key: _EventKey, pending: _PendingEvent) -> None:
         for attempt in range(_MAX_ATTEMPTS):

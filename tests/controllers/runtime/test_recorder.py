@@ -188,3 +188,18 @@ async def test_event_queue_is_bounded(client: Client) -> None:
     for number in range(20_000):
         recorder.event(ObjectReference("x.io/v1", "Zone", "ns", f"z{number}"), "Normal", "Accepted", "accepted")
     assert recorder.pending == 10
+
+
+async def test_bulk_of_normal_events_is_dropped_without_affecting_others(client: Client) -> None:
+    recorder = EventRecorder(client, "composer", policy=EventPolicy(normal_burst=3))
+    before = dropped("too many in one namespace")
+
+    def record(namespace: str, kind: str, name: str, severity: EventType = EventType.NORMAL) -> int:
+        recorder.event(ObjectReference("x.io/v1", kind, namespace, name), severity, "Accepted", "")
+        return recorder.pending
+
+    assert [record("team-a", "RecordSet", f"r{number}") for number in range(5)] == [1, 2, 3, 3, 3]
+    assert dropped("too many in one namespace") == before + 2
+    assert record("team-a", "RecordSet", "broken", EventType.WARNING) == 4
+    assert record("team-a", "Zone", "example") == 5
+    assert record("team-b", "RecordSet", "r0") == 6
