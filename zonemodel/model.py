@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache, lru_cache
 from typing import Any, Final
 
 import orjson
@@ -37,3 +38,31 @@ def _intern(model: Model) -> Model:
 
 INTERNED: Final = AfterValidator(_intern)
 """An annotation that shares equal values of a hashable model. An instance takes up to 1 KB in every cached object."""
+
+
+class CompactModel(Model):
+    """A model with an instance for every cached record set. It takes about half of the memory of a plain one.
+
+    pydantic gives each instance a set of the fields that were given, and a dict with its own table of field names.
+    Here, instances share both. That is safe because they are frozen, and `model_copy` copies both first.
+    """
+
+    def model_post_init(self, _context: Any, /) -> None:
+        fields = _shared_keys(type(self)).copy()
+        fields.update(vars(self))
+        object.__setattr__(self, "__dict__", fields)
+        object.__setattr__(self, "__pydantic_fields_set__", _shared_set(frozenset(self.__pydantic_fields_set__)))
+
+
+@cache
+def _shared_keys(model: type[Model]) -> dict[str, Any]:
+    """Return a dict of a model's fields whose copies share their keys. Only the dicts of objects do that (PEP 412)."""
+    holder = type("Fields", (), {})()
+    for name in model.model_fields:
+        setattr(holder, name, None)
+    return vars(holder)
+
+
+@lru_cache(maxsize=_MAX_INTERNED)
+def _shared_set(names: frozenset[str]) -> set[str]:
+    return set(names)

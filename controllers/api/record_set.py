@@ -69,13 +69,16 @@ class RecordSetZoneStatus(Model):
     ref: Annotated[FullRef, INTERNED, Field(description="Reference to the Zone.")]
 
 
+InternedZoneStatus = Annotated[RecordSetZoneStatus, INTERNED]
+
+
 class RecordSetStatus(Model):
     """The observed state of a RecordSet."""
 
     observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (
         None
     )
-    zone: Annotated[RecordSetZoneStatus | None, Field(description="Zone that the record set belongs to.")] = None
+    zone: Annotated[InternedZoneStatus | None, Field(description="Zone that the record set belongs to.")] = None
     provider: Annotated[ProviderData | None, Field(description="Provider-specific status of the records.")] = None
     conditions: Conditions = ()
 

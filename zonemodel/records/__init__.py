@@ -21,7 +21,7 @@ from zonemodel.field import (
     FieldError,
     FieldErrorType,
 )
-from zonemodel.model import Model
+from zonemodel.model import CompactModel, Model
 from zonemodel.name import (
     APEX,
     validate_owner_name,
@@ -155,7 +155,7 @@ class RecordType(StrEnum):
         return self.value.lower()
 
 
-class RecordBodies(Model):
+class RecordBodies(CompactModel):
     """The type-specific data of a record set. Only the field for the record set's type may be set."""
 
     a: Annotated[ABody | None, pydantic.Field(description="Record data for type A.")] = None
