@@ -21,6 +21,7 @@ MAX_DEPTH: Final = 128
 UNREADABLE_REASON: Final = f"it is nested more than {MAX_DEPTH} levels deep, or contains invalid Unicode or numbers"
 
 _ORJSON_MAX_DEPTH: Final = 254
+_SHORT_BYTES: Final = 4096
 _ENVELOPE_DEPTH: Final = 8
 """More levels than a list, watch event, Table or AdmissionReview puts around an object."""
 _IDENTITY_FIELDS: Final = ("namespace", "name", "uid", "resourceVersion")
@@ -47,7 +48,9 @@ def decode_document(body: bytes) -> Document:
         # The standard library accepts invalid Unicode and huge numbers, but it recurses.
         text = _cut_deep_values(body).decode(errors="surrogateescape")
         return Document(json.loads(text), intact=False)
-    return Document(value, intact=is_readable(value))
+    # Whatever orjson has decoded can be encoded again, unless it is too deep. Most objects have too few brackets for that.
+    is_shallow = len(body) <= _SHORT_BYTES and body.count(b"{") + body.count(b"[") <= MAX_DEPTH
+    return Document(value, intact=is_shallow or is_readable(value))
 
 
 def is_readable(value: Any) -> bool:

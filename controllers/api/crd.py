@@ -42,7 +42,8 @@ class KindDefinition:
     """The inputs needed to generate the CRD of one kind.
 
     A `strict` kind enforces all constraints in its schema. Other kinds leave them to the admission webhook, which
-    reports all errors at once. `immutable` lists spec fields by dotted path.
+    reports all errors at once. `immutable` lists spec fields by dotted path. An `atomic_spec` has a single owner in
+    `metadata.managedFields`, which then does not repeat the key of every list item.
     """
 
     ref: ResourceRef
@@ -54,6 +55,7 @@ class KindDefinition:
     categories: tuple[str, ...] = ("dns",)
     strict: bool = True
     immutable: tuple[str, ...] = ()
+    atomic_spec: bool = False
 
 
 def condition_column(kind: str) -> PrinterColumn:
@@ -224,6 +226,8 @@ def build_crd(kind: KindDefinition) -> dict[str, Any]:
 def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     spec = structural_schema(kind.spec, strict=kind.strict)
     spec["description"] = f"Desired state of the {kind.ref.kind}."
+    if kind.atomic_spec:
+        spec["x-kubernetes-map-type"] = "atomic"
     for path in kind.immutable:
         _make_immutable(spec, path.split("."))
     properties: dict[str, Any] = {

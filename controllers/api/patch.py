@@ -15,6 +15,15 @@ def resource_version_precondition(resource_version: str) -> PatchOperation:
     return {"op": "replace", "path": "/metadata/resourceVersion", "value": resource_version}
 
 
+def stop_tracking_fields() -> PatchOperation:
+    """Return an operation that clears `metadata.managedFields`. It has no effect on a subresource.
+
+    The API server then tracks no fields until someone uses server-side apply on the object ("Clearing managedFields"
+    in the Kubernetes documentation of server-side apply). For a long keyed list, that halves the size of every write.
+    """
+    return {"op": "add", "path": "/metadata/managedFields", "value": [{}]}
+
+
 def diff(old: Model, new: Model, path: str) -> list[PatchOperation]:
     """Return the operations that turn `old`, located at the JSON pointer `path`, into `new` of the same type."""
     return list(_diff_fields(old, new, path))

@@ -20,7 +20,7 @@ from standalone.status import ApiError, forbidden, not_found
 from standalone.store.record import Key, Record
 from standalone.store.store import Store
 
-MAX_FRAME_CACHE_BYTES = 4 * 1024 * 1024
+MAX_FRAME_CACHE_BYTES = 2 * 1024 * 1024
 
 
 class FrameCache:

@@ -185,6 +185,8 @@ def release_fields(
         fields = entry.fields
         if manager_id != exclude:
             fields = difference(difference(fields, conflicts.get(manager_id, {})), changes.removed)
+            # A modified value has no members. Some are still listed if its CRD has made it atomic since.
+            fields = difference(fields, changes.modified, recursive=True)
         if fields:
             result[manager_id] = entry if fields is entry.fields else replace(entry, fields=fields)
     return result

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from datetime import date
 from typing import Any, Final
 
@@ -71,7 +72,7 @@ def _without_leading_zeros(text: str) -> str:
 
 
 def _is_date(text: str) -> bool:
-    if not _DATE_PATTERN.matches(text):
+    if not _DATE_PATTERN.fullmatch(text):
         return False
     try:
         date.fromisoformat(text)
@@ -82,9 +83,10 @@ def _is_date(text: str) -> bool:
 
 def _is_date_time(text: str) -> bool:
     day, separator, time_of_day = text.lower().partition("t")
-    return bool(separator) and _is_date(day) and _TIME_OF_DAY.matches(time_of_day)
+    return bool(separator) and _is_date(day) and _TIME_OF_DAY.fullmatch(time_of_day) is not None
 
 
-_DATE_PATTERN: Final = Pattern(r"^[0-9]{4}-[0-9]{2}-[0-9]{2}$")
-_TIME_OF_DAY: Final = Pattern(r"^([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?(z|[+-][0-9]{2}:[0-9]{2})$")
+# These run for every condition. They take linear time, and `re` is several times faster than RE2 on short text.
+_DATE_PATTERN: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?(z|[+-][0-9]{2}:[0-9]{2})")
 _CHECKS: Final = {"date-time": _is_date_time, "ipv4": _is_ipv4, "ipv6": _is_ipv6}

@@ -57,6 +57,10 @@ spec:
                 description: For each namespace that exceeded its share of the log, the latest revision that lacks its changes.
                 additionalProperties:
                   type: integer
+              archived:
+                type: integer
+                description: Latest revision that was moved to the archive, the ZoneHistory <zone>.part-1.
+                minimum: 0
     additionalPrinterColumns:
     - name: Revision
       type: integer

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -131,6 +131,8 @@ class OverlapTracker:
 
 
 PROVISIONAL_STATUS_DELAY_S: Final = 1.0
+PROVISIONAL_DELAY_PER_CLAIM_S: Final = 0.02
+MAX_PROVISIONAL_STATUS_DELAY_S: Final = 15.0
 CONFLICT_RETRY_S: Final = 0.2
 REJECTED_RETRY_S: Final = 10.0
 MAX_COOLDOWN_S: Final = 2.0
@@ -289,11 +291,13 @@ class CoreReconciler:
         delays_s: list[float] = []
         since = self._provisional.get(inputs.key, {})
         now = self._clock()
-        for ref, claim, projected in self._projections(inputs, composition, cache):
+        projections = list(self._projections(inputs, composition, cache))
+        backlog = Counter(claim.meta.namespace for _, claim, _ in projections)
+        for ref, claim, projected in projections:
             object_id = (ref.kind, claim.key)
             if projected.provisional:
                 pending[object_id] = since.get(object_id, now)
-                remaining_s = pending[object_id] + PROVISIONAL_STATUS_DELAY_S - now
+                remaining_s = pending[object_id] + provisional_delay_s(backlog[claim.meta.namespace]) - now
                 if remaining_s > 0:
                     delays_s.append(remaining_s)
                     continue
@@ -439,6 +443,14 @@ class CoreReconciler:
         if (withdrawal_informers := self._informers.withdrawals) is not None:
             claims = (claim for key, claim in withdrawal_informers.claims.items() if key.namespace == namespace)
             yield from {withdrawal_zone_key(claim) for claim in claims}
+
+
+def provisional_delay_s(backlog: int) -> float:
+    """Return how long a provisional status waits, given the number of outdated statuses in its namespace and zone.
+
+    Final statuses take longer in a bulk load, and writing a provisional one for every RecordSet would delay them further.
+    """
+    return min(max(PROVISIONAL_STATUS_DELAY_S, backlog * PROVISIONAL_DELAY_PER_CLAIM_S), MAX_PROVISIONAL_STATUS_DELAY_S)
 
 
 def _changes_spec(change: Change[RecordWithdrawalWaiver]) -> bool:

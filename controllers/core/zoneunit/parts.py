@@ -178,7 +178,7 @@ MAX_SHARED_PART_BYTES: Final = 900 * 1024
 """The size up to which a part takes further types of its names, so that one write can replace them all."""
 MAX_GROWN_PART_BYTES: Final = 1024 * 1024
 """The size up to which edits may grow a part. The rest of etcd's 1.5 MiB is left for error messages and provider state."""
-MAX_PART_ITEMS: Final = 128
+MAX_PART_ITEMS: Final = 24
 """The API server and every watcher process a whole part for each edit. A part that is already larger stays valid."""
 WITHDRAWAL_BYTES: Final = 3 * 1024
 """The room in part 0 for one withdrawal, with its result and managedFields."""

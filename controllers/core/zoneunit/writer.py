@@ -28,7 +28,7 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
-from controllers.api.patch import PatchOperation, diff, resource_version_precondition
+from controllers.api.patch import PatchOperation, diff, resource_version_precondition, stop_tracking_fields
 from controllers.api.replacement import Replacement
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
@@ -233,7 +233,7 @@ class ZoneUnitWriter:
         self._expectations.expect_write(inputs.key, ObjectKey(inputs.key.namespace, name), "")
 
     async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool = False) -> None:
-        operations = [resource_version_precondition(unit.meta.resource_version)]
+        operations = [resource_version_precondition(unit.meta.resource_version), stop_tracking_fields()]
         if _needs_finalizer(unit.meta):
             operations.append(
                 {"op": "add", "path": "/metadata/finalizers", "value": [*unit.meta.finalizers, CORE_FINALIZER]}

@@ -65,6 +65,7 @@ HOSTED_ZONE: Final = KindDefinition(
         AGE,
     ),
     immutable=("page.zone", "page.digest"),
+    atomic_spec=True,
 )
 
 

@@ -26,7 +26,7 @@ from controllers.api.condition import (
 )
 from controllers.api.group import PROVIDER_FINALIZER, PROVIDER_FINALIZERS, ZONE_UNITS
 from controllers.api.meta import ApiObject
-from controllers.api.patch import PatchOperation, resource_version_precondition
+from controllers.api.patch import PatchOperation, resource_version_precondition, stop_tracking_fields
 from controllers.api.zone_class import ZoneClassStatus
 from controllers.api.zone_unit import PrivateProviderData, UnitProviderStatus, UnitZoneStatus, ZoneUnit, ZoneUnitStatus
 from controllers.providers.shared.api import IdentityStatus
@@ -247,7 +247,8 @@ class StatusReporter:
                 resource_version_precondition(part.meta.resource_version),
                 {"op": "add", "path": FINALIZERS_PATH, "value": [PROVIDER_FINALIZER]},
             ]
-        version = yield Patch(ZONE_UNITS, part.key, operations)
+        # A create is always tracked, and this is the first write after it.
+        version = yield Patch(ZONE_UNITS, part.key, [*operations, stop_tracking_fields()])
         self._finalizers.record(part.key, version, True)
 
     def _patch_status(

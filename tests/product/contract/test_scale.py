@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
+import orjson
 import pytest
 
 from controllers.api.group import HOSTED_ZONES, LEASES, RECORD_SETS, ZONE_UNITS, ZONES
@@ -68,6 +69,9 @@ async def test_large_zone_is_programmed_and_edits_write_few_objects(
         for ref in ALL_RESOURCES:
             assert await _largest_bytes(harness, ref) < OBJECT_LIMIT_BYTES
         assert len(await harness.names(ZONE_UNITS)) >= parts
+        for ref in (ZONE_UNITS, HOSTED_ZONES):  # Tracking the owner of each item would double the size of every write.
+            for each in (await client.list(ref)).items:
+                assert len(orjson.dumps(each["metadata"].get("managedFields"))) < 1500, each["metadata"]["name"]
         assert len(await harness.names(HOSTED_ZONES)) > pages
         harness.assert_answered(every[:: count // 50])
 

@@ -52,6 +52,13 @@ def test_update_takes_ownership_of_changed_field() -> None:
     ]
 
 
+def test_members_of_a_map_that_became_atomic_are_forgotten() -> None:
+    live = update(None, obj(selector={"a": "1"}))
+    live["metadata"]["managedFields"][0]["fieldsV1"] = {"f:spec": {"f:selector": {".": {}, "f:a": {}}}}
+    live = update(live, {**live, "spec": {"selector": {"b": "2"}}})
+    assert owners(live) == {("alice", "Update"): {"f:spec": {"f:selector": {}}}}
+
+
 def test_deleted_field_is_removed_from_all_managers() -> None:
     live = apply(apply(None, obj(zone="z", ttl=1)), obj(zone="z"), "bob")
     live = update(live, {**live, "spec": {"ttl": 1}}, "carol")

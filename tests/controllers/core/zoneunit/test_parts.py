@@ -86,7 +86,7 @@ def test_size_estimate_covers_json_and_overhead(kilobytes: int) -> None:
 def test_many_small_records_are_split_across_parts() -> None:
     items = [build_item(record_set(f"r{number}", f"w{number}")) for number in range(1000)]
     parts = assign_parts(items, EMPTY)
-    assert list(map(len, parts.values())) == [MAX_PART_ITEMS] * 7 + [1000 % MAX_PART_ITEMS]
+    assert list(map(len, parts.values())) == [MAX_PART_ITEMS] * (1000 // MAX_PART_ITEMS) + [1000 % MAX_PART_ITEMS]
 
 
 def test_part_above_the_item_limit_keeps_its_items_and_takes_no_more() -> None:
