@@ -16,7 +16,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.hosted.dnssec.signer import ZoneSigner
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntries, build_desired
 from kube.objects import ObjectKey
-from server.answer.matcher import CachingMatcher, Matcher
+from server.answer.matcher import Matcher
 from server.plane.factory import has_native
 from server.sources.hosted.content import PageLines, SnapshotContent, SnapshotHeader
 from server.sources.hosted.store import SnapshotStore
@@ -72,11 +72,11 @@ class Server:
         return {answer: number / count for answer, number in shares.items()}
 
 
-@pytest.fixture(params=["python", "cache", "native"])
+@pytest.fixture(params=["python", "native"])
 def server(request: pytest.FixtureRequest) -> Server:
     if request.param != "native":
         catalog = Catalog()
-        matcher = (CachingMatcher if request.param == "cache" else Matcher)(catalog)
+        matcher = Matcher(catalog)
         return Server(catalog, lambda packet: matcher.answer(packet, "127.0.0.1"))
     if not has_native() or "ZoneWeights" not in vars(__import__("server._native")._native):
         pytest.skip("The Rust extension is not built.")

@@ -1104,6 +1104,7 @@ spec:
                                 x-kubernetes-list-type: atomic
                                 items:
                                   type: string
+            x-kubernetes-map-type: atomic
           status:
             type: object
             description: Observed state of the HostedZone. Written by controllers.
