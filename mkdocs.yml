@@ -53,6 +53,8 @@ nav:
     - guides/routing.md
     - guides/route53.md
     - guides/cloudflare.md
+    - guides/rfc2136.md
+    - guides/webhook.md
     - guides/external.md
   - Records:
     - guides/endpoints.md
@@ -84,6 +86,7 @@ nav:
   - reference/conditions.md
   - reference/metrics.md
   - reference/limits.md
+  - reference/tested-services.md
   - reference/ownership-format.md
   - reference/glossary.md
   - benchmarks.md

@@ -12,6 +12,21 @@ providers:
     endpoint:
       conversionAPI:
         enabled: true
+  rfc2136:
+    # Update zones on your own DNS servers. This lets the manager get Secrets by name in all namespaces.
+    enabled: false
+    endpoint:
+      conversionAPI:
+        enabled: true
+  webhook:
+    # Reach other DNS services through external-dns webhooks.
+    enabled: false
+    # The webhooks that ZoneClasses may use. Each has a name, url, namespaces and types, and optionally properties, txtFormat,
+    # timeoutSeconds and a sidecar, which is a container for the manager's pods. Add its volumes to manager.extraVolumes.
+    endpoints: []
+    endpoint:
+      conversionAPI:
+        enabled: true
   external:
     # Observe zones that are edited outside dns-api. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false

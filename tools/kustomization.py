@@ -14,7 +14,7 @@ from tools.chart import NAMESPACE, Manifest
 from tools.chart import render as render_chart
 from tools.chart_files import kept_definitions
 
-COMPONENTS: Final = {name: (f"providers.{name}.enabled=true",) for name in ("external", "hosted")}
+COMPONENTS: Final = {name: (f"providers.{name}.enabled=true",) for name in ("external", "hosted", "rfc2136")}
 OVERLAYS: Final = {**{name: (name,) for name in COMPONENTS}, "everything": tuple(COMPONENTS)}
 """The components in each overlay."""
 _HEAD: Final = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization"}

@@ -99,6 +99,9 @@ InvalidCredentialSource:
 InvalidHostname:
   meaning: The hostname is not a valid DNS name, or is its own target.
   action: Correct the Service annotation or the HTTPRoute.
+InvalidIdentity:
+  meaning: The server address, TSIG key name, algorithm or Secret reference of the RFC2136Identity is not valid.
+  action: Correct the field that the message names.
 InvalidIdentityRef:
   meaning: The ZoneClass omits a required identity, references one that the provider does not use, or references a rejected
     identity.
@@ -251,6 +254,10 @@ TargetConflict:
 TooManyHostnames:
   meaning: The endpoint exceeds the hostname limit for one object.
   action: Split the hostnames across several Services or Gateways.
+TSIGKeyUnavailable:
+  meaning: The manager lacks permission to read the Secret, or the referenced key is missing or is not a TSIG secret in base64.
+  action: Compare `spec.tsig.secretRef.key` with the keys in `kubectl describe secret NAME`. Store only the value of `secret`
+    from the key file, without quotes.
 UnsupportedAnnotation:
   meaning: The source has an external-dns annotation that dns-api cannot honor, so its records are frozen.
   action: Correct or remove the annotation that the message names.

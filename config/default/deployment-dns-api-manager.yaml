@@ -72,8 +72,12 @@ spec:
         - --external-endpoint-conversion-enabled=false
         - --hosted-controller-enabled=false
         - --hosted-endpoint-conversion-enabled=false
+        - --rfc2136-controller-enabled=false
+        - --rfc2136-endpoint-conversion-enabled=false
         - --route53-controller-enabled=true
         - --route53-endpoint-conversion-enabled=true
+        - --webhook-controller-enabled=false
+        - --webhook-endpoint-conversion-enabled=false
         - --clusterip-source-enabled=false
         - --dnsendpoint-source-enabled=false
         - --externalname-source-enabled=false

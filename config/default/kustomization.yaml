@@ -15,6 +15,7 @@ resources:
 - definitions/hostedzones.hosted.dns.appthrust.io.yaml
 - definitions/route53identities.route53.dns.appthrust.io.yaml
 - definitions/cloudflareidentities.cloudflare.dns.appthrust.io.yaml
+- definitions/rfc2136identities.rfc2136.dns.appthrust.io.yaml
 - namespace-dns-api-system.yaml
 - poddisruptionbudget-dns-api-manager.yaml
 - serviceaccount-dns-api-manager.yaml

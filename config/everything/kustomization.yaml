@@ -5,3 +5,4 @@ resources:
 components:
 - ../components/external
 - ../components/hosted
+- ../components/rfc2136

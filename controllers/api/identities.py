@@ -15,5 +15,7 @@ IDENTITY_SECRET_REFS: Final[dict[ResourceRef, list[str]]] = {
         [],
     ResourceRef("cloudflare.dns.appthrust.io", "v1alpha1", "cloudflareidentities", "CloudflareIdentity"):
         ["accessToken", "secretRef"],
+    ResourceRef("rfc2136.dns.appthrust.io", "v1alpha1", "rfc2136identities", "RFC2136Identity"):
+        ["tsig", "secretRef"],
 }
 """Each kind, with the path from its `spec` to its Secret reference, if it has one."""

@@ -162,9 +162,10 @@ class BoundedDnsClient:
 
 
 class NetworkDnsClient:
-    """A DnsClient that uses the network and rate-limits queries per server."""
+    """A DnsClient that uses the network and rate-limits queries per server. `provider` labels its metrics."""
 
-    def __init__(self, rate_limiter: KeyedRateLimiter | None = None) -> None:
+    def __init__(self, rate_limiter: KeyedRateLimiter | None = None, provider: str = "external") -> None:
+        self._provider = provider
         self._rate_limiter = rate_limiter or KeyedRateLimiter(RateLimitPolicy(QUERIES_PER_S))
 
     async def query(
@@ -184,7 +185,7 @@ class NetworkDnsClient:
             except dns.exception.DNSException:  # A name taken from an earlier response may be invalid.
                 return MALFORMED
             reply = await self._attempt(server, query, timeout_s * fraction)
-            _record_metric(reply)
+            _record_metric(self._provider, reply)
             if isinstance(reply, dns.message.Message) and use_edns and reply.rcode() in _NO_EDNS_RCODES:
                 use_edns = False
             elif reply is not TIMED_OUT:
@@ -282,11 +283,11 @@ def has_route(server: Address) -> bool:
     return True
 
 
-def _record_metric(reply: dns.message.Message | Answer) -> None:
+def _record_metric(provider: str, reply: dns.message.Message | Answer) -> None:
     code = reply.outcome.value if isinstance(reply, Answer) else dns.rcode.to_text(reply.rcode())
     if isinstance(reply, dns.message.Message) and reply.rcode() in _SUCCESS_RCODES:
         code = SUCCESS_CODE
-    PROVIDER_CALLS.labels("external", code).inc()
+    PROVIDER_CALLS.labels(provider, code).inc()
 
 
 def _build_query(question: Question, *, recursion: bool, use_edns: bool) -> dns.message.Message:

@@ -4,3 +4,7 @@ route53:
 cloudflare:
 - 443
 external: []
+rfc2136:
+- 53
+webhook:
+- 443

@@ -261,6 +261,55 @@ providers:
       verbs:
       - patch
     namespaced: []
+  rfc2136:
+    cluster:
+    - apiGroups:
+      - ''
+      resources:
+      - secrets
+      verbs:
+      - get
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneclasses/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneunits/status
+      verbs:
+      - patch
+    - apiGroups:
+      - rfc2136.dns.appthrust.io
+      resources:
+      - rfc2136identities
+      verbs:
+      - list
+      - watch
+    - apiGroups:
+      - rfc2136.dns.appthrust.io
+      resources:
+      - rfc2136identities/status
+      verbs:
+      - patch
+    namespaced: []
+  webhook:
+    cluster:
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneclasses/status
+      verbs:
+      - patch
+    - apiGroups:
+      - dns.appthrust.io
+      resources:
+      - zoneunits/status
+      verbs:
+      - patch
+    namespaced: []
 conversions:
   hosted:
     cluster:
@@ -293,6 +342,24 @@ conversions:
     cluster:
     - apiGroups:
       - endpoint.external.dns.appthrust.io
+      resources:
+      - endpointrecordsetconversions
+      verbs:
+      - create
+    namespaced: []
+  rfc2136:
+    cluster:
+    - apiGroups:
+      - endpoint.rfc2136.dns.appthrust.io
+      resources:
+      - endpointrecordsetconversions
+      verbs:
+      - create
+    namespaced: []
+  webhook:
+    cluster:
+    - apiGroups:
+      - endpoint.webhook.dns.appthrust.io
       resources:
       - endpointrecordsetconversions
       verbs:

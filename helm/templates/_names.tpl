@@ -58,6 +58,15 @@ app.kubernetes.io/component: {{ last . }}
 {{- $names | toJson }}
 {{- end }}
 
+{{/* The endpoints of the webhook provider that run in the manager's pods, as JSON. */}}
+{{- define "dns-api.sidecars" -}}
+{{- $endpoints := list }}
+{{- if (.Values.providers.webhook).enabled }}
+{{- range .Values.providers.webhook.endpoints }}{{ if .sidecar }}{{ $endpoints = append $endpoints . }}{{ end }}{{ end }}
+{{- end }}
+{{- $endpoints | toJson }}
+{{- end }}
+
 {{/* Port for manager probes: the webhook port if webhooks are enabled, otherwise the HTTP port. */}}
 {{- define "dns-api.manager-port" -}}
 {{- if .Values.webhook.service.enabled -}}

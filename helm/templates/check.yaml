@@ -6,6 +6,24 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- $endpointNames := list }}
+{{- range (.Values.providers.webhook).endpoints }}
+{{- if has .name $endpointNames }}
+{{- fail (printf "providers.webhook.endpoints: the name %s is repeated" .name) }}
+{{- end }}
+{{- $endpointNames = append $endpointNames .name }}
+{{- end }}
+{{- $podPorts := list (toString .Values.manager.httpPort) (toString .Values.manager.webhookPort) }}
+{{- range include "dns-api.sidecars" . | fromJsonArray }}
+{{- if $.Values.manager.hostNetwork }}
+{{- fail "providers.webhook.endpoints: a sidecar cannot be used with manager.hostNetwork, because it would accept changes from the whole node" }}
+{{- end }}
+{{- $port := include "dns-api.url-port" .url }}
+{{- if has $port $podPorts }}
+{{- fail (printf "providers.webhook.endpoints: port %s of %s is already used in the manager's pod; give each sidecar its own" $port .name) }}
+{{- end }}
+{{- $podPorts = append $podPorts $port }}
+{{- end }}
 {{- if and $webhook.service.enabled (not $webhook.certManager.enabled) }}
 {{- if not (and $webhook.tls.secretName $webhook.tls.caBundle) }}
 {{- fail "webhook.tls: secretName and caBundle are required when webhook.certManager.enabled is false" }}
@@ -82,7 +100,7 @@
 {{- end }}
 {{- /* Extra flags, variables and volumes must not override the chart's, because other objects depend on them. Listen flags are repeatable. */}}
 {{- $variables := dict "manager" (list "POD_NAME" "POD_NAMESPACE") "providers.hosted.server" (list "POD_NAME") }}
-{{- $ownVolumes := dict "manager" (list "webhook-certificate") "providers.hosted.server" (list "cache" "tls" "tsig" "cookie") }}
+{{- $ownVolumes := dict "manager" (list "webhook-certificate" "no-token") "providers.hosted.server" (list "cache" "tls" "tsig" "cookie") }}
 {{- range $path, $part := dict "manager" $manager "providers.hosted.server" $server }}
 {{- $own := list "--namespace" "--identity" }}
 {{- range $arg := include (ternary "dns-api.manager-arguments" "dns-api.server-arguments" (eq $path "manager")) $ | fromYamlArray }}

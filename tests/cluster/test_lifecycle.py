@@ -17,7 +17,6 @@ from tests.cluster.harness import ClusterHarness, run_cluster
 from tests.cluster.installation import SETTINGS
 from tests.controllers.providers.cloudflare import harness as cloudflare
 from tests.controllers.providers.route53 import harness as route53
-from tests.helm.chart import PROVIDERS
 from tests.helm.lifecycle import CLOUDS, EXTERNAL, create_everything, delete_everything, example, load_balancer
 from tests.helm.rbac import Permission, granted_permissions
 from tools.chart import render
@@ -112,7 +111,7 @@ def test_endpoint_in_external_zone_calls_the_conversion_api(cluster: ClusterHarn
     )
     cluster.wait("zone/watched", "Accepted")
     _publish_service(cluster, "default", "watched.example")
-    _wait_for_conversions(cluster, *PROVIDERS)
+    _wait_for_conversions(cluster, "cloudflare", "external", "hosted", "route53")
 
 
 def test_manager_makes_only_authorized_requests(cluster: ClusterHarness) -> None:

@@ -96,23 +96,25 @@ class Driver(ABC):
     @abstractmethod
     def outage(self) -> AbstractContextManager[None]: ...
 
+    def credentials(self) -> list[Object]:
+        """Return the manifests that the ZoneClasses need. Each is named after the provider."""
+        return []
+
+    def prepare_zone(self, domain: str) -> None:
+        """Create the zone if the provider only uses existing ones."""
+        return
+
+    def supports(self, rdtype: str) -> bool:
+        """Return whether the backend can store a type that the Provider advertises."""
+        return True
+
     def apply_manual_changes(self, obj: Object) -> bool:
         """Make the edits that the provider leaves to an operator, and return whether there were any."""
         return False
 
 
-class CloudDriver(Driver):
-    """A backend whose zones are shared with other writers and can be adopted."""
-
-    @abstractmethod
-    def zones(self) -> Iterator[tuple[str, set[Record]]]: ...
-
-    @abstractmethod
-    def create_zone(self, domain: str) -> Object:
-        """Create a zone out of band and return the `spec.adoption` for it."""
-
-    @abstractmethod
-    def delete_zone(self, domain: str) -> None: ...
+class SharedZoneDriver(Driver):
+    """A backend whose zones are shared with other writers, and whose records can be adopted."""
 
     @abstractmethod
     def record_adoption(self, domain: str, name: str) -> Object:
@@ -125,6 +127,20 @@ class CloudDriver(Driver):
     @abstractmethod
     def disconnect_next_batch(self, *, applied: bool) -> None:
         """Close the connection of the next batch, before or after applying it."""
+
+
+class CloudDriver(SharedZoneDriver):
+    """A backend at which the provider can also create, adopt and delete zones."""
+
+    @abstractmethod
+    def zones(self) -> Iterator[tuple[str, set[Record]]]: ...
+
+    @abstractmethod
+    def create_zone(self, domain: str) -> Object:
+        """Create a zone out of band and return the `spec.adoption` for it."""
+
+    @abstractmethod
+    def delete_zone(self, domain: str) -> None: ...
 
     def has_zone(self, domain: str) -> bool:
         return domain in dict(self.zones())
@@ -429,6 +445,3 @@ class ExternalDriver(NameServerDriver):
             authoritative_reply(zone, question.name, question.rdtype, reply)
         if self._available:
             self._socket.sendto(reply.to_wire(), peer)
-
-
-DRIVERS: tuple[type[Driver], ...] = (HostedDriver, Route53Driver, CloudflareDriver, ExternalDriver)

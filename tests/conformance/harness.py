@@ -18,13 +18,23 @@ import uvloop
 
 from controllers.api.group import HOSTED_ZONES, NAMESPACES, RECONCILE_REQUEST
 from controllers.manager import Manager, ManagerConfig
+from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
 from controllers.runtime.controller import Controller
 from kube.client import Client
 from kube.errors import NotFound
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from standalone.up.config import SYSTEM_NAMESPACE
-from tests.conformance.drivers import DRIVERS, CloudDriver, Driver, NameServerDriver
+from tests.conformance.drivers import (
+    CloudDriver,
+    CloudflareDriver,
+    Driver,
+    ExternalDriver,
+    HostedDriver,
+    NameServerDriver,
+    Route53Driver,
+)
+from tests.conformance.existing_zones import Rfc2136Driver, WebhookDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare_world
 from tests.controllers.providers.route53 import harness as route53_world
 from tests.product import claim
@@ -38,11 +48,27 @@ Records = set[tuple[str, str, str]]
 
 # The intruder sorts first, so it wins any tie that is broken by name.
 PLATFORM, OWNER, INTRUDER = "platform", "owner", "intruder"
+DRIVERS: tuple[type[Driver], ...] = (
+    HostedDriver,
+    Route53Driver,
+    CloudflareDriver,
+    ExternalDriver,
+    Rfc2136Driver,
+    WebhookDriver,
+)
+EXISTING_ZONES = ("rfc2136", "webhook")
+"""The providers that neither create nor delete zones."""
 CLOUDS = ("route53", "cloudflare")
 PROVIDERS = ("hosted", *CLOUDS)
 CLASSES = ("delete", "retain")
 """Each provider has two shared ZoneClasses, named after their deletion policy, with separate identities for one account."""
-REFS = {**route53_world.REFS, **cloudflare_world.REFS, "HostedZone": HOSTED_ZONES, "Namespace": NAMESPACES}
+REFS = {
+    **route53_world.REFS,
+    **cloudflare_world.REFS,
+    "HostedZone": HOSTED_ZONES,
+    "Namespace": NAMESPACES,
+    "RFC2136Identity": RFC2136_IDENTITIES,
+}
 IMMINENT_S = 0.3
 TIMEOUT_S = 60.0
 
@@ -235,7 +261,7 @@ class Harness:
 
 def _is_idle(controller: Controller[Any]) -> bool:
     """Return whether a controller has no work now or within IMMINENT_S."""
-    polls_forever = controller.name == "cloudflare-identity"
+    polls_forever = controller.name in ("cloudflare-identity", "rfc2136-identity")
     soon = asyncio.get_running_loop().time() + IMMINENT_S
     has_imminent_work = any(due < soon for due in controller.queue._due.values())
     return controller.queue.idle and (polls_forever or not has_imminent_work)
@@ -269,6 +295,8 @@ def _platform(harness: Harness) -> Iterator[Object]:
     for name in (PLATFORM, OWNER, INTRUDER):
         yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"team": name}}}
     yield _named(cloudflare_world.secret(), PLATFORM, cloudflare_world.SECRET)
+    for driver in harness.drivers.values():
+        yield from (_named(each, PLATFORM, driver.name) for each in driver.credentials())
     for name in CLASSES:
         yield _named(route53_world.identity(), PLATFORM, name)
         yield _named(cloudflare_world.identity(), PLATFORM, name)

@@ -18,6 +18,7 @@ class Scenario:
         self.harness = harness
         self.driver = driver
         self.domain = harness.new_domain()
+        driver.prepare_zone(self.domain)
         self.zone = zone(OWNER, driver.name, self.domain)
 
     def use_class(self, policy: str = "delete", **parameters: object) -> Object:

@@ -1,6 +1,6 @@
 """The provider contract, checked through the Kubernetes API and each provider's backend.
 
-A new provider needs a driver in `drivers.py`. A new record type needs an entry in `SAMPLES`.
+A new provider needs a driver (see `drivers.py`), listed in `harness.py`. A new record type needs an entry in `SAMPLES`.
 Select one provider with `-k`, for example `pytest tests/conformance -m '' -k route53`. `-m ''` includes the slow tests.
 """
 
@@ -18,8 +18,8 @@ from kube.errors import Conflict, Invalid
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID
-from tests.conformance.drivers import DRIVERS, CloudDriver, Object, rrset
-from tests.conformance.harness import Harness, start_harness
+from tests.conformance.drivers import CloudDriver, Object, SharedZoneDriver, rrset
+from tests.conformance.harness import DRIVERS, EXISTING_ZONES, Harness, start_harness
 from tests.conformance.scenario import Scenario
 from tests.zonemodel.samples import EXTENDED_SAMPLES
 from zonemodel.name import Fqdn
@@ -87,6 +87,8 @@ def all_except(*names: str) -> pytest.MarkDecorator:
 
 all_providers = all_except()
 clouds = pytest.mark.parametrize("provider", [each.name for each in DRIVERS if issubclass(each, CloudDriver)])
+shared_zones = all_except("hosted", "external")
+atomic = all_except("hosted", "external", "webhook")
 
 
 @pytest.fixture(scope="module")
@@ -105,6 +107,12 @@ def case(harness: Harness, provider: str) -> Iterator[Scenario]:
 @pytest.fixture
 def cloud(case: Scenario) -> CloudDriver:
     assert isinstance(case.driver, CloudDriver)
+    return case.driver
+
+
+@pytest.fixture
+def shared(case: Scenario) -> SharedZoneDriver:
+    assert isinstance(case.driver, SharedZoneDriver)
     return case.driver
 
 
@@ -130,6 +138,7 @@ def test_every_advertised_type_is_created_updated_and_deleted(harness: Harness, 
     types |= {each for version in versions for each in version["recordSet"].get("extendedTypes", ())}
     if "*" in types:
         types = {*RecordType, "TYPE65280"}
+    types = set(filter(case.driver.supports, types))
     assert types
     assert types <= SAMPLES.keys(), "add a sample for every advertised type"
     case.publish(case.zone)
@@ -187,10 +196,10 @@ def test_unsupported_type_error_names_the_type_and_provider(harness: Harness, ca
 
 
 @pytest.mark.slow
-@clouds
+@shared_zones
 def test_extended_types_are_updated_and_deleted_with_ownership(harness: Harness, case: Scenario) -> None:
     harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
-    types = ("SRV", "HTTPS", "NAPTR")
+    types = list(filter(case.driver.supports, ("SRV", "HTTPS", "NAPTR")))
     for step in (0, 1):
         manifests = [case.record_set("www", each, {"rdata": [EXTENDED_SAMPLES[each][step]]}) for each in types]
         case.publish(case.zone, *manifests)
@@ -211,7 +220,8 @@ def test_conditions_and_finalizers(harness: Harness, case: Scenario) -> None:
     zone_class, www, unit = case.use_class(), case.a("www", OLD), {**case.zone, "kind": "ZoneUnit"}
     harness.apply(case.zone, www)
     case.expect(case.zone, "Unknown/ZoneClassNotResolved", condition="Accepted")
-    assert not case.driver.has_zone(case.domain)
+    assert case.driver.name in EXISTING_ZONES or not case.driver.has_zone(case.domain)
+    assert not case.lookup("www")
 
     harness.apply(zone_class)
     case.wait_until_programmed(case.zone, www, unit)
@@ -235,7 +245,7 @@ def test_class_of_another_controller_is_ignored(harness: Harness, case: Scenario
     harness.apply(zone_class, case.zone)
     harness.wait_until_idle()
     assert case.get(zone_class)["status"] == {"observedGeneration": 0}
-    assert not case.driver.has_zone(case.domain)
+    assert case.driver.name in EXISTING_ZONES or not case.driver.has_zone(case.domain)
 
 
 @all_providers
@@ -262,10 +272,10 @@ def served(case: Scenario) -> list[str]:
 
 
 @pytest.mark.slow
-@clouds
+@atomic
 @pytest.mark.parametrize("mode", ["ownership", "lost request", "lost response"])
 def test_name_exists_after_every_batch_of_a_replacement(
-    harness: Harness, case: Scenario, cloud: CloudDriver, mode: str
+    harness: Harness, case: Scenario, shared: SharedZoneDriver, mode: str
 ) -> None:
     if mode == "ownership":
         harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
@@ -273,12 +283,12 @@ def test_name_exists_after_every_batch_of_a_replacement(
     case.publish(case.zone, current)
     history: list[list[str]] = []
     with pytest.MonkeyPatch.context() as patch:
-        cloud.intercept_batches(patch, FOREIGN, lambda: history.append(served(case)))
+        shared.intercept_batches(patch, FOREIGN, lambda: history.append(served(case)))
         for number, value in enumerate([OLD, NEW, "example.net", OLD], 1):
             previous, current = current, contender(case, number, value)
             harness.apply(current)
             if mode != "ownership":
-                cloud.disconnect_next_batch(applied=mode == "lost response")
+                shared.disconnect_next_batch(applied=mode == "lost response")
             case.remove(previous)
             case.wait_until_programmed(current)
             assert served(case) == [value]
@@ -288,16 +298,16 @@ def test_name_exists_after_every_batch_of_a_replacement(
 
 
 @pytest.mark.slow
-@clouds
+@atomic
 @pytest.mark.parametrize(("value", "corrected"), [("example.net", True), (OLD, False)])
 def test_rejected_replacement_keeps_the_old_records(
-    harness: Harness, case: Scenario, cloud: CloudDriver, value: str, corrected: bool
+    harness: Harness, case: Scenario, shared: SharedZoneDriver, value: str, corrected: bool
 ) -> None:
     old, new = contender(case, 0, value), contender(case, 1, FOREIGN)
     case.publish(case.zone, old)
     history: list[list[str]] = []
     with pytest.MonkeyPatch.context() as patch:
-        cloud.intercept_batches(patch, FOREIGN, lambda: history.append(served(case)))
+        shared.intercept_batches(patch, FOREIGN, lambda: history.append(served(case)))
         harness.apply(new)
         harness.delete(old)
         case.expect(new, "False/ProviderInvalidRequest")
@@ -316,7 +326,7 @@ def test_rejected_replacement_keeps_the_old_records(
         assert history == [[NEW] if corrected else []]
 
 
-@clouds
+@atomic
 def test_cname_replaces_addresses_only_once_it_resolves(harness: Harness, case: Scenario) -> None:
     old, new = contender(case, 0, OLD), contender(case, 1, case.fqdn("hop"))
     case.publish(case.zone, old, case.record_set("hop", "CNAME", {"target": case.fqdn("foreign")}))
@@ -422,7 +432,7 @@ def test_outage_is_reported_and_changes_resume_afterwards(harness: Harness, case
     assert [case.lookup(each) for each in ("kept", "added", "deleted")] == [rrset("A", OLD), rrset("A", NEW), set()]
 
 
-@all_except("external")  # It never writes to a zone.
+@all_except("external", *EXISTING_ZONES)  # They never delete a zone.
 def test_delete_policy_deletes_the_zone(harness: Harness, case: Scenario) -> None:
     www = case.a("www", OLD)
     case.publish(case.zone, www)
@@ -467,7 +477,7 @@ def test_foreign_records_at_other_names_are_preserved(case: Scenario) -> None:
     case.set_addresses("foreign")
 
 
-@clouds
+@shared_zones
 def test_foreign_records_at_the_same_name_are_a_conflict(harness: Harness, case: Scenario) -> None:
     case.publish(case.zone)
     before = case.driver.revision()
@@ -481,11 +491,11 @@ def test_foreign_records_at_the_same_name_are_a_conflict(harness: Harness, case:
         case.set_addresses(owner)
 
 
-@clouds
-def test_records_are_adopted_only_if_they_match(harness: Harness, case: Scenario, cloud: CloudDriver) -> None:
+@shared_zones
+def test_records_are_adopted_only_if_they_match(harness: Harness, case: Scenario, shared: SharedZoneDriver) -> None:
     case.publish(case.zone)
     case.set_addresses("www", OLD, FOREIGN)
-    adoption, before = cloud.record_adoption(case.domain, case.fqdn("www")), cloud.revision()
+    adoption, before = shared.record_adoption(case.domain, case.fqdn("www")), shared.revision()
     for mismatch in (
         case.a("www", OLD, NEW, adoption=adoption),
         case.a("www", OLD, FOREIGN, adoption=adoption, ttl=61),
@@ -497,7 +507,7 @@ def test_records_are_adopted_only_if_they_match(harness: Harness, case: Scenario
     www = case.a("www", OLD, FOREIGN, adoption=adoption)
     case.publish(www)
     case.expect_event(www, "ExternalResourceAdopted")
-    assert cloud.revision() == before
+    assert shared.revision() == before
     case.publish(case.a("www", OLD, NEW, adoption=adoption))
     assert case.lookup("www") == rrset("A", OLD, NEW)
     case.remove(www)
@@ -560,7 +570,7 @@ def test_programmed_zone_cannot_adopt_another_zone(harness: Harness, case: Scena
     case.publish(case.zone)
 
 
-@clouds
+@shared_zones
 def test_invalid_ownership_parameters_are_rejected(harness: Harness, case: Scenario) -> None:
     owners = [{"mode": "Snapshot", "ownerID": each} for each in ("a,b", "env=prod", "x" * 64)]
     for ownership in ({"mode": "Snapshot"}, *owners, {"mode": "Often"}):
@@ -568,7 +578,7 @@ def test_invalid_ownership_parameters_are_rejected(harness: Harness, case: Scena
             harness.apply(case.use_class(ownership=ownership))
 
 
-@clouds
+@shared_zones
 def test_record_sets_cannot_forge_ownership_entries(harness: Harness, case: Scenario) -> None:
     www, takeover = case.a("www", OLD), case.a("foreign", FOREIGN)
     harness.apply(case.use_class(ownership={"mode": "Snapshot", "ownerID": "team"}))
@@ -586,4 +596,5 @@ def test_record_sets_cannot_forge_ownership_entries(harness: Harness, case: Scen
 
     case.set_addresses("foreign")
     case.clean_up()
-    assert not case.driver.has_zone(case.domain), "our own ownership records must not block zone deletion"
+    if case.driver.name not in EXISTING_ZONES:
+        assert not case.driver.has_zone(case.domain), "our own ownership records must not block zone deletion"

@@ -9,6 +9,8 @@ from tools.chart import Manifest, template
 ALL_ENABLED = (
     "providers.hosted.enabled=true",
     "providers.external.enabled=true",
+    "providers.rfc2136.enabled=true",
+    "providers.webhook.enabled=true",
     "providers.hosted.server.tls.enabled=true",
     "providers.hosted.server.tls.issuerRef.name=authority",
     "providers.hosted.server.tls.dnsNames={dns.example.com}",
@@ -27,7 +29,7 @@ ALL_DISABLED = (
     "providers.cloudflare.enabled=false",
     "endpoint.serviceSource.enabled=false",
 )
-PROVIDERS = ("cloudflare", "external", "hosted", "route53")
+PROVIDERS = ("cloudflare", "external", "hosted", "rfc2136", "route53", "webhook")
 
 
 def only_providers(*providers: str) -> tuple[str, ...]:

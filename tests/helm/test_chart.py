@@ -61,7 +61,7 @@ OWN_CERTIFICATE = (
 
 
 def _matrix() -> Iterator[tuple[str, ...]]:
-    for count in range(len(PROVIDERS) + 1):
+    for count in (0, 1, 2, len(PROVIDERS)):
         for chosen in itertools.combinations(PROVIDERS, count):
             yield only_providers(*chosen)
     yield ALL_ENABLED
@@ -122,7 +122,8 @@ def test_disabled_provider_appears_only_in_manager_flags(name: str) -> None:
     mentions = {
         text for text in strings(manifests) if f"{name}.dns" in text or f"--{name}-" in text or f"{name}ident" in text
     }
-    assert mentions == off
+    admission_flags = {each for each in mentions if each.startswith(("--webhook-listen", "--webhook-cert-dir"))}
+    assert mentions - admission_flags == off
 
 
 def test_name_server_is_omitted_when_hosted_is_disabled() -> None:
@@ -183,7 +184,8 @@ def test_disabling_webhook_service_disables_conversion_apis() -> None:
     manager = container(manifests, "manager")
     assert "--route53-endpoint-conversion-enabled=false" in manager["args"]
     assert "--route53-controller-enabled=true" in manager["args"]
-    assert not any("webhook" in text for text in strings(manager))
+    provider_flags = {"--webhook-controller-enabled=false", "--webhook-endpoint-conversion-enabled=false"}
+    assert {text for text in strings(manager) if "webhook" in text} == provider_flags
 
 
 def test_route53_conversion_api_can_be_disabled_separately() -> None:

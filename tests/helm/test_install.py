@@ -134,7 +134,7 @@ def sets(settings: tuple[str, ...]) -> list[str]:
 def test_full_release_installs_upgrades_and_uninstalls(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
     notes = helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
-    assert "Providers: cloudflare, external, hosted, route53" in notes
+    assert "Providers: cloudflare, external, hosted, rfc2136, route53, webhook" in notes
 
     manifests = render(*ALL_ENABLED)
     for kind in sorted({each["kind"] for each in manifests}):
@@ -192,7 +192,7 @@ def _pods(manifests: list[Manifest]) -> Iterator[Manifest]:
 def test_disabling_provider_removes_its_objects_and_permissions(home: Path, kubectl: Command, chart: str) -> None:
     helm = Command(BIN / "helm", home, NAMESPACE)
     helm.ok("install", "dns-api", chart, "--create-namespace", "--timeout=25s", *sets(ALL_ENABLED))
-    off = ("providers.hosted.enabled=false", "providers.external.enabled=false")
+    off = only_providers("cloudflare", "route53")
     helm.ok("upgrade", "dns-api", chart, "--timeout=25s", *sets((*ALL_ENABLED, *off)))
 
     providers = kubectl.ok("get", "providers", "-o", "name").split()

@@ -30,6 +30,9 @@ NOT_NEEDED_HERE = {
     "dns-api-manager: create endpointrecordsetconversions.endpoint.cloudflare.dns.appthrust.io": _OTHER_PROVIDERS,
     "dns-api-manager: create endpointrecordsetconversions.endpoint.external.dns.appthrust.io": _OTHER_PROVIDERS,
     "dns-api-manager: create endpointrecordsetconversions.endpoint.route53.dns.appthrust.io": _OTHER_PROVIDERS,
+    "dns-api-manager: create endpointrecordsetconversions.endpoint.rfc2136.dns.appthrust.io": _OTHER_PROVIDERS,
+    "dns-api-manager: create endpointrecordsetconversions.endpoint.webhook.dns.appthrust.io": _OTHER_PROVIDERS,
+    "dns-api-manager: patch rfc2136identities/status.rfc2136.dns.appthrust.io": "there is no RFC2136Identity here",
 }
 """Permissions that this scenario never uses, with the reason for granting each."""
 ERROR_METRICS = {

@@ -24,6 +24,8 @@ CASES = {
         "providers.route53.endpoint.conversionAPI.enabled=false",
     ),
     "cloudflare": only_providers("cloudflare"),
+    "rfc2136": only_providers("rfc2136"),
+    "webhook": only_providers("webhook"),
     "external": only_providers("external"),
     "hosted": only_providers("hosted"),
     "hosted-in-one-namespace": (*only_providers("hosted"), "providers.hosted.server.watchNamespace=zones"),
@@ -78,12 +80,13 @@ def test_watch_namespace_uses_a_namespaced_role() -> None:
     assert not any(each["kind"] == "ClusterRole" and each["metadata"]["name"] == "dns-api-server" for each in manifests)
 
 
-def test_only_cloudflare_reads_secrets() -> None:
+def test_only_providers_with_credentials_in_secrets_read_them() -> None:
     def verbs(*settings: str) -> set[str]:
         return {each.verb for each in permissions("dns-api-manager", *settings) if each.resource == "secrets"}
 
     assert verbs(*only_providers("cloudflare")) == {"get"}
-    assert verbs(*only_providers("route53", "external", "hosted")) == set()
+    assert verbs(*only_providers("rfc2136")) == {"get"}
+    assert verbs(*only_providers("route53", "external", "hosted", "webhook")) == set()
 
 
 def test_dnssec_adds_only_manager_access_to_secrets_in_the_key_namespace() -> None:

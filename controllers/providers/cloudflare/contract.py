@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
-from pydantic import Field, ValidationError
+from pydantic import Field
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.api.endpoint import (
@@ -50,6 +50,7 @@ from controllers.providers.shared.api import (
     DeletionPolicy,
     Payload,
     RecordDeletionPolicy,
+    parse_payload,
 )
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
@@ -216,18 +217,6 @@ _TAG: Final = re.compile(TAG_PATTERN)
 _TAG_DESCRIPTION: Final = (
     "name:value on one line, where name is 1 to 32 letters, digits, - or _ and does not start with cf-"
 )
-
-P = TypeVar("P", bound=Payload)
-
-
-def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str) -> P | str:
-    """Parse a payload, or return a message listing its schema errors with paths under `field`."""
-    try:
-        return model.model_validate(payload or {})
-    except ValidationError as error:
-        paths = (".".join([field, *(str(part) for part in each["loc"])]) for each in error.errors())
-        messages = (str(each["msg"]) for each in error.errors())
-        return "; ".join(f"{path}: {message}" for path, message in zip(paths, messages, strict=True))
 
 
 def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:

@@ -22,9 +22,9 @@ from controllers.providers.cloudflare.contract import (
     PROXIABLE_TYPES,
     Options,
     parse_adopted_ids,
-    parse_payload,
     validate_options,
 )
+from controllers.providers.shared.api import parse_payload
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member

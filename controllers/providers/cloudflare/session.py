@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import binascii
 from dataclasses import dataclass
 from itertools import count
 
@@ -17,6 +15,7 @@ from controllers.providers.cloudflare.identity.resource import (
     parse_identity,
 )
 from controllers.providers.registration import ProviderContext
+from controllers.providers.shared.secret_identity import read_secret_text
 from controllers.runtime.controller import Channel
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
@@ -54,13 +53,9 @@ async def read_token(client: Client, namespace: str, ref: SecretKeyRef) -> ApiTo
         return MissingToken(
             IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"The controller lacks RBAC permission to read Secret {key}."
         )
-    encoded = (secret.get("data") or {}).get(ref.key)
-    if not isinstance(encoded, str):
+    text = read_secret_text(secret, ref.key)
+    if text is None:
         return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, f"Secret {key} has no key {ref.key}.")
-    try:
-        text = base64.b64decode(encoded, validate=True).decode("ascii").strip()
-    except (binascii.Error, UnicodeDecodeError):
-        text = ""
     if not text or not text.isprintable() or " " in text:
         message = f"Key {ref.key} in Secret {key} must contain a token: printable ASCII without spaces."
         return MissingToken(IdentityReason.ACCESS_TOKEN_UNAVAILABLE, message)

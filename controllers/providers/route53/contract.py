@@ -54,6 +54,7 @@ from controllers.providers.shared.api import (
     DeletionPolicy,
     Payload,
     ProviderBinding,
+    RecordAdoption,
     RecordDeletionPolicy,
 )
 from controllers.providers.shared.health.contract import with_routing
@@ -272,31 +273,6 @@ class Options(Payload):
     ] = None
 
 
-class AdoptionMatch(StrEnum):
-    """The rule for comparing an existing record set with the RecordSet that adopts it."""
-
-    EXACT = "Exact"
-    TARGETS = "Targets"
-
-
-class RecordAdoption(Payload):
-    """Adoption of an existing record set."""
-
-    enabled: Annotated[
-        bool,
-        Field(description="Whether to adopt an existing record set with the same name, type, TTL and values."),
-    ] = False
-    match: Annotated[
-        AdoptionMatch,
-        Field(
-            description=(
-                "Exact (the default) requires an identical record set. Targets adopts and updates one whose "
-                "values or alias target the RecordSet keeps, and creates one that is absent."
-            )
-        ),
-    ] = AdoptionMatch.EXACT
-
-
 def parse_adopted_zone_id(payload: Mapping[str, Any] | None) -> str | None:
     """Return the ID of the hosted zone to adopt, if any. Raises ValueError with the path of an invalid field."""
     if not payload:
@@ -315,14 +291,6 @@ def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
         return Options.model_validate(payload, strict=True).alias
     except ValidationError as error:
         raise ValueError(_format_first_error(error, "options")) from error
-
-
-def parse_adoption(payload: Mapping[str, Any] | None) -> AdoptionMatch | None:
-    """Return the adoption rule, or None if adoption is disabled or the payload is malformed."""
-    try:
-        return RecordAdoption.model_validate(payload).match if payload and payload.get("enabled") is True else None
-    except ValidationError:
-        return None
 
 
 def _format_first_error(error: ValidationError, payload: str) -> str:

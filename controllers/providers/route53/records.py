@@ -22,7 +22,8 @@ from controllers.providers.route53.codec import (
     txt_values,
     value_to_member,
 )
-from controllers.providers.route53.contract import AdoptionMatch, parse_adoption, parse_alias_target
+from controllers.providers.route53.contract import parse_alias_target
+from controllers.providers.shared.api import AdoptionMatch, parse_adoption
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member, MemberType

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Any, Final, TypeVar
 
-from pydantic import ConfigDict, Field
+from pydantic import ConfigDict, Field, ValidationError
 
 from controllers.api.condition import Condition, Conditions, ConditionStatus, find_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
@@ -124,3 +125,63 @@ class Payload(Model):
     """Base model that rejects unknown fields."""
 
     model_config = ConfigDict(extra="forbid")
+
+
+P = TypeVar("P", bound=Payload)
+
+
+def parse_payload(model: type[P], payload: Mapping[str, Any] | None, field: str) -> P | str:
+    """Parse a payload, or return a message listing its schema errors with paths under `field`."""
+    try:
+        return model.model_validate(payload or {})
+    except ValidationError as error:
+        paths = (".".join([field, *(str(part) for part in each["loc"])]) for each in error.errors())
+        messages = (str(each["msg"]) for each in error.errors())
+        return "; ".join(f"{path}: {message}" for path, message in zip(paths, messages, strict=True))
+
+
+class AdoptionMatch(StrEnum):
+    """The rule for comparing an existing record set with the RecordSet that adopts it."""
+
+    EXACT = "Exact"
+    TARGETS = "Targets"
+
+
+class RecordAdoption(Payload):
+    """Adoption of an existing record set."""
+
+    enabled: Annotated[
+        bool,
+        Field(description="Whether to adopt an existing record set with the same name, type, TTL and values."),
+    ] = False
+    match: Annotated[
+        AdoptionMatch,
+        Field(
+            description=(
+                "Exact (the default) requires an identical record set. Targets adopts and updates one whose "
+                "values or alias target the RecordSet keeps, and creates one that is absent."
+            )
+        ),
+    ] = AdoptionMatch.EXACT
+
+
+def parse_adoption(payload: Mapping[str, Any] | None) -> AdoptionMatch | None:
+    """Return the adoption rule, or None if adoption is disabled or the payload is malformed."""
+    try:
+        return RecordAdoption.model_validate(payload).match if payload and payload.get("enabled") is True else None
+    except ValidationError:
+        return None
+
+
+class ExistingZoneParameters(Payload):
+    """The base of the ZoneClass parameters of a provider that neither creates nor deletes zones."""
+
+    record_deletion_policy: RecordDeletionPolicy = DeletionPolicy.DELETE
+
+    @property
+    def zone_creation_policy(self) -> CreationPolicy:
+        return CreationPolicy.DENY
+
+    @property
+    def zone_deletion_policy(self) -> DeletionPolicy:
+        return DeletionPolicy.RETAIN

@@ -21,6 +21,11 @@
 {{- if (.Values.providers.hosted.dnssec).enabled }}
 - --hosted-dnssec-namespace={{ .Values.providers.hosted.dnssec.namespace }}
 {{- end }}
+{{- if has "webhook" $enabled }}
+{{- $endpoints := list }}
+{{- range .Values.providers.webhook.endpoints }}{{ $endpoints = append $endpoints (omit . "sidecar") }}{{ end }}
+- {{ printf "--webhook-endpoints=%s" (toJson $endpoints) | quote }}
+{{- end }}
 {{- with .Values.endpoint.recordSetNamespace }}
 - --endpoint-recordset-namespace={{ . }}
 {{- end }}
@@ -146,8 +151,21 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         {{- end }}
-      {{- if or .Values.webhook.service.enabled $manager.extraVolumes }}
+      {{- $sidecars := include "dns-api.sidecars" . | fromJsonArray }}
+      {{- range $sidecars }}
+      {{- $container := dict "name" (printf "webhook-%s" .name) "securityContext" $.Values.securityContext }}
+      {{- range $field, $value := .sidecar }}{{ $_ := set $container $field $value }}{{ end }}
+      {{- /* An empty volume at this path keeps the manager's Kubernetes token out of the sidecar. */}}
+      {{- $noToken := dict "name" "no-token" "mountPath" "/var/run/secrets/kubernetes.io/serviceaccount" "readOnly" true }}
+      {{- $_ := set $container "volumeMounts" (append ($container.volumeMounts | default list) $noToken) }}
+      {{- list $container | toYaml | nindent 6 }}
+      {{- end }}
+      {{- if or .Values.webhook.service.enabled $manager.extraVolumes $sidecars }}
       volumes:
+      {{- if $sidecars }}
+      - name: no-token
+        emptyDir: {}
+      {{- end }}
       {{- if .Values.webhook.service.enabled }}
       - name: webhook-certificate
         secret:

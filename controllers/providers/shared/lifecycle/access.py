@@ -167,6 +167,8 @@ def _parse_class(provider: ApiProvider, zone_class: ZoneClass) -> ClassSettings 
     parameters = provider.parse_parameters(zone_class.spec.parameters)
     if isinstance(parameters, ConditionResult):
         return parameters
+    if (denied := provider.check_namespace(parameters, zone_class.meta.namespace)) is not None:
+        return denied
     if error := parameters.ownership.validation_error:
         return condition_false(Reason.INVALID_PARAMETERS, f"spec.parameters.ownership.{error}.")
     retains_records = parameters.record_deletion_policy is DeletionPolicy.RETAIN
@@ -189,7 +191,10 @@ def _restore_settings(provider: ApiProvider, main: ZoneUnit, saved: SavedClass |
     if isinstance(parameters, ConditionResult):
         return None
     # The namespace comes from the spec, so a saved name cannot select an identity in another namespace.
-    return _build_settings(parameters, main.spec.zone.zone_class_ref.key.namespace, saved)
+    namespace = main.spec.zone.zone_class_ref.key.namespace
+    if provider.check_namespace(parameters, namespace) is not None:
+        return None
+    return _build_settings(parameters, namespace, saved)
 
 
 def _build_settings(parameters: Parameters, namespace: str, saved: SavedClass) -> ClassSettings:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -45,6 +45,7 @@ class ChangeBackoff:
         self._clock = clock
         self._failures: dict[ObjectKey, _Failure] = {}
         self._waiting: set[ObjectKey] = set()
+        self._unserved_since: dict[ObjectKey, float] = {}
 
     def hold_back(self, plans: Sequence[Plan], listing: Listing) -> list[Plan]:
         """Block the plans whose change must not be retried yet, and forget the changes that are no longer planned."""
@@ -78,6 +79,18 @@ class ChangeBackoff:
         if not self._waiting:
             return None
         return min(self._failures[key].retry_at for key in self._waiting) - self._clock()
+
+    def record_unserved(self, keys: Iterable[ObjectKey]) -> None:
+        """Remember the RecordSets that are waiting for the name servers, and forget the others."""
+        self._unserved_since = {key: self._unserved_since.get(key, self._clock()) for key in keys}
+
+    def next_served_check_s(self) -> float | None:
+        """Return the time until the name servers are asked again. It grows while they lag, since one may be down."""
+        if not self._unserved_since:
+            return None
+        intervals = self._provider.intervals
+        waited_s = self._clock() - max(self._unserved_since.values())
+        return min(max(waited_s / 2, intervals.change_poll_s), intervals.rejection_retry_s)
 
     def _delay_s(self, kind: Rejection, count: int) -> float:
         intervals = self._provider.intervals

@@ -86,14 +86,20 @@ class Listing:
     Attributes:
         listed_at: The service's time, if its requests can take effect after they time out.
         unverified_ids: IDs that are not listed, but that the backend has not yet confirmed to be gone.
+        unverified_sets: The same for names and types. Their RecordSets neither create records nor finish deleting.
     """
 
     def __init__(
-        self, records: Sequence[RemoteRecord], listed_at: datetime | None = None, unverified_ids: Iterable[str] = ()
+        self,
+        records: Sequence[RemoteRecord],
+        listed_at: datetime | None = None,
+        unverified_ids: Iterable[str] = (),
+        unverified_sets: Iterable[tuple[str, str]] = (),
     ) -> None:
         self.records = records
         self.listed_at = listed_at
         self.unverified_ids = frozenset(unverified_ids)
+        self.unverified_sets = frozenset(unverified_sets)
         self._hidden_ids: frozenset[str] = frozenset()
         self._by_id = {record.id: record for record in records}
         self._by_name: dict[str, list[RemoteRecord]] = defaultdict(list)
@@ -178,11 +184,13 @@ class Receipt:
         created_ids: The IDs of each RecordSet's new records. If a RecordSet is omitted, the next listing finds them by fingerprint.
         change_id: The value for `Backend.is_pending`, if the change takes time to propagate.
         is_proof: The changes are certain to take effect. Otherwise, only the next listing shows whether they did.
+        may_differ: Despite `is_proof`, the service may have altered or dropped records that it was asked to add.
     """
 
     created_ids: Mapping[ObjectKey, tuple[str, ...]] = field(default_factory=dict)
     change_id: str | None = None
     is_proof: bool = False
+    may_differ: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ from ownership.backends.protocol import Backend, TxtRecord
 from ownership.entry import Entry
 from ownership.errors import AmbiguousError, FormatError, OwnershipError, RejectedError, SnapshotTooLargeError
 from ownership.member import Member, MemberType
-from ownership.naming import OwnerID, is_marker_name, is_ownership_name, state_hash
+from ownership.naming import OwnerID, is_marker_name, is_ownership_name, marker_name, state_hash
 from ownership.policy import ALLOW, Decision, EntryDiff, Outcome, RecordSetPolicy, check_zone_deletion
 from ownership.publish import Publisher
 from ownership.view import ZoneOwnership, read_ownership
@@ -68,8 +68,10 @@ class OwnershipTracker:
         # The backend confirms what it reads with further requests, which an idle zone can do without.
         is_idle = not any(map(_depends_on_ownership, plans))
         source = _ListedRecords(self._backend, self._codec, self._listing) if is_idle else self._backend
+        # A backend that cannot list names reads legacy markers one by one, so name only those that exist.
+        marked = {plan.item.name for plan in plans if self._listing.at_name(marker_name(plan.item.name))}
         try:
-            view = await read_ownership(source, self._owner)
+            view = await read_ownership(source, self._owner, marked)
         except OwnershipError as error:
             condition = self._record_error(error)
             return [plan.block(condition) if _depends_on_ownership(plan) else plan for plan in plans]
@@ -111,8 +113,8 @@ class OwnershipTracker:
 
     def _block_reserved_name(self, plan: Plan) -> Plan:
         """Stop a RecordSet from forging or taking over ownership records."""
-        writes = (plan.change is not None or plan.adopts) and not plan.item.deleting
-        if writes and is_ownership_name(plan.item.name, self._backend.zone):
+        wants_name = plan.change is not None or plan.adopts or bool(plan.foreign)
+        if wants_name and not plan.item.deleting and is_ownership_name(plan.item.name, self._backend.zone):
             return plan.block(RESERVED_NAME)
         return plan
 

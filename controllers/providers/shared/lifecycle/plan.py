@@ -195,6 +195,9 @@ class Planner:
         plan = Plan(item, add_ids(state, (record.id for record in owned)), owned, awaits_creation=awaits_creation)
         foreign = [record for record in listing.matching(item) if record.id not in plan.state.ids]
 
+        if item.name_and_type in listing.unverified_sets:
+            # The missing records may be those of the intent, so it is still needed.
+            return replace(plan.block(UNVERIFIED), state=replace(plan.state, intent=saved.intent))
         if item.deleting:
             return self._plan_deletion(plan, foreign, listing)
         if not item.source.allowed:

@@ -100,6 +100,14 @@ class Backend(Protocol):
     def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> OwnershipBackend:
         """Return the storage for ownership records. `listing` is current, and may replace its first request."""
 
+    async def adjust(self, items: Sequence[Item]) -> Sequence[Item]:
+        """Return the items as the service would store them, with an `error` for each one that it cannot store."""
+        return items
+
+    async def find_unserved(self, zone: RemoteZone, items: Sequence[Item]) -> Mapping[ObjectKey, str]:
+        """Return a message for each of these listed items whose records the zone's name servers do not serve yet."""
+        return {}
+
     async def find_zone(self, creation_token: str | None) -> ZoneSearch:
         """Look for zones with the Zone's domain, before one is created."""
         raise ProviderError("This provider cannot create zones.")
@@ -199,6 +207,8 @@ class ApiProvider:
         identities: None if the provider has no identity resource.
         parse_parameters: Parses a ZoneClass's `spec.parameters`, or returns the condition that rejects them.
         adopted_zone_id: Returns the ID of the existing zone that a Zone asks for. Raises ValueError with a path relative to spec.
+            None if zones must exist and the domain identifies them. The ID is then `DOMAIN@ACCOUNT_ID`.
+        check_namespace: Returns the condition that rejects parsed parameters in a ZoneClass of this namespace, if any.
         connect: Returns the backend for credentials and parsed parameters. It sends no request.
         zone_adoption_field: The field that adopts a zone, for messages.
         record_adoption_field: The field that adopts records, for messages.
@@ -214,8 +224,9 @@ class ApiProvider:
     codec: Codec
     identities: Identities | None
     parse_parameters: Callable[[Mapping[str, Any] | None], Parameters | ConditionResult]
-    adopted_zone_id: Callable[[UnitZone], str | None]
+    adopted_zone_id: Callable[[UnitZone], str | None] | None
     connect: Callable[[Any, Any, UnitZone, ZoneEvents], Backend]
+    check_namespace: Callable[[Any, str], ConditionResult | None] = lambda parameters, namespace: None
     intervals: Intervals = field(default_factory=Intervals)
     state_format: StateFormat = field(default_factory=DefaultFormat)
     zone_adoption_field: str = "spec.adoption"

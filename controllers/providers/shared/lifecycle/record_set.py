@@ -88,10 +88,11 @@ class RecordSetSyncer:
             return self._await_changes(items, pending)
         listing = await self._list_records(items)
         tracker = self._create_tracker(listing)
-        plans = await self._plan(items, listing, tracker, paused)
+        plans = await self._plan(await self.backend.adjust(items), listing, tracker, paused)
         self._emit_plan_events(plans)
 
         results = {plan.key: _unsent_result(plan) for plan in plans}
+        results |= await self._check_served(plans, results)
         batches = select_batches(plans, self.zone.limits, self.backoff.has_failed)
         selected = plans_of(batches)
         await self._save_intents(selected, results, listing)
@@ -168,6 +169,17 @@ class RecordSetSyncer:
                 message = f"Retained {description} because dns-api did not create or adopt them."
                 self.events.on_record_set(plan.key, RETAINED, message)
 
+    async def _check_served(self, plans: Sequence[Plan], results: Results) -> Results:
+        """Return the results that keep RecordSets from becoming Programmed before the name servers answer for them."""
+        listed = [plan.item for plan in plans if plan.is_done and not plan.item.deleting]
+        unconfirmed = [item for item in listed if not self.store.was_programmed(item)]
+        unserved = await self.backend.find_unserved(self.zone, unconfirmed) if unconfirmed else {}
+        self.backoff.record_unserved(unserved.keys())
+        return {
+            key: replace(results[key], condition=condition_false(Reason.PROVIDER_CHANGE_PENDING, message))
+            for key, message in unserved.items()
+        }
+
     async def _save_intents(self, plans: Sequence[Plan], results: Results, listing: Listing) -> None:
         """Save what is about to be created. If the response is lost, nothing else shows who owns those records."""
         if not any(plan.change.created for plan in plans if plan.change is not None):
@@ -199,7 +211,7 @@ class RecordSetSyncer:
     def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:
         if self.store.was_programmed(plan.item):
             DRIFT_REPAIRS.labels(self.provider.name).inc()
-        if receipt.is_proof:
+        if receipt.is_proof and not receipt.may_differ:
             self.backoff.forget(plan.key)
         elif plan.replaced_by is None:
             # If the next listing calls for the same change, the service altered or ignored it. Do not resend it at once.
@@ -225,6 +237,8 @@ class RecordSetSyncer:
             waits_s.append(intervals.grace_s)
         if (retry_s := self.backoff.next_retry_s()) is not None:
             waits_s.append(max(retry_s, intervals.change_poll_s))
+        if (check_s := self.backoff.next_served_check_s()) is not None:
+            waits_s.append(check_s)
         if tracker is not None and tracker.needs_operator:
             waits_s.append(intervals.rejection_retry_s)
         return waits_s

@@ -73,7 +73,7 @@ class ZoneManager:
     async def ensure(self) -> ZoneOutcome:
         """Observe the managed zone, or else adopt or create one."""
         try:
-            adopted_id = self.provider.adopted_zone_id(self.spec)
+            adopted_id = self._adopted_zone_id()
         except ValueError as error:
             return _not_accepted(Reason.INVALID_ADOPTION, f"spec.{error}.")
         managed_id = self.store.zone.zone_id
@@ -129,6 +129,12 @@ class ZoneManager:
             return self._deleted(state.zone_id)
         await self.store.save_zone(replace(state, zone_change=ZoneChange(ZoneOperation.DELETE, change_id)))
         return self._pending(DELETING)
+
+    def _adopted_zone_id(self) -> str | None:
+        if self.provider.adopted_zone_id is not None:
+            return self.provider.adopted_zone_id(self.spec)
+        # The account is part of the ID because separate servers can each have a zone for the domain.
+        return self.store.zone.zone_id or f"{self.spec.domain_name}@{self.backend.account_id}"
 
     async def _adopt(self, zone_id: str) -> ZoneOutcome:
         outcome = await self.observe(zone_id)

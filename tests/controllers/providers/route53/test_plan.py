@@ -21,12 +21,12 @@ from controllers.providers.route53.codec import (
 from controllers.providers.route53.contract import (
     Parameters,
     parse_adopted_zone_id,
-    parse_adoption,
     parse_alias_target,
     parse_parameters,
 )
 from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.state import Route53Format
+from controllers.providers.shared.api import parse_adoption
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.plan import ADOPTION_DIFFERS, DUPLICATE, NOT_ALLOWED, NOTHING_TO_ADOPT, Plan
 from controllers.providers.shared.lifecycle.state import (

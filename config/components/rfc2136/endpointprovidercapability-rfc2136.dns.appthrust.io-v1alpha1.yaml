@@ -1,0 +1,17 @@
+apiVersion: endpoint.dns.appthrust.io/v1alpha1
+kind: EndpointProviderCapability
+metadata:
+  labels:
+    app.kubernetes.io/name: dns-api
+    app.kubernetes.io/instance: dns-api
+    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/managed-by: kustomize
+  name: rfc2136.dns.appthrust.io-v1alpha1
+spec:
+  provider:
+    name: rfc2136.dns.appthrust.io
+    version: v1alpha1
+  conversion:
+    group: endpoint.rfc2136.dns.appthrust.io
+    version: v1alpha1
+    resource: endpointrecordsetconversions

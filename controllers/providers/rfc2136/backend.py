@@ -1,0 +1,91 @@
+"""The lifecycle's `Backend` for a primary server."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from controllers.probe.client import DnsClient
+from controllers.providers.rfc2136.client import Primary, PrimaryClient
+from controllers.providers.rfc2136.codec import build_update
+from controllers.providers.rfc2136.config import NAME
+from controllers.providers.rfc2136.contract import Parameters, evaluate_parameters
+from controllers.providers.rfc2136.name_servers import apex_name_servers, find_unserved
+from controllers.providers.shared.lifecycle.model import (
+    BatchLimits,
+    BatchSize,
+    Change,
+    Item,
+    Listing,
+    Receipt,
+    RemoteZone,
+)
+from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
+from controllers.providers.shared.lifecycle.rrset import RRsetCodec, applied_receipt, merge_edits
+from kube.objects import ObjectKey
+from ownership.backends.rfc2136 import Rfc2136Backend
+from zonemodel.name import Fqdn
+
+LIMITS: Final = BatchLimits(
+    # A message has at most 65,535 octets. Each change needs up to eight more entries than its records, so a shared
+    # message is filled to a ninth at most.
+    maximum=BatchSize(records=5000, characters=60_000),
+    target=BatchSize(records=200, characters=6_500),
+    description="60,000 octets for the old and new records together",
+    batches_per_sync=20,
+)
+
+
+class PrimaryBackend(Backend):
+    """The requests of one reconcile. It transfers the zone once, in `get_zone`."""
+
+    def __init__(self, primary: Primary, parameters: Parameters, domain: Fqdn, network: DnsClient) -> None:
+        self._primary = primary
+        self._parameters = parameters
+        self._domain = domain
+        self._network = network
+        self._client = PrimaryClient(primary, domain)
+        self._listing = Listing(())
+
+    @property
+    def account_id(self) -> str:
+        # Not the address, which changes when the server moves.
+        return str(self._primary.identity)
+
+    async def get_zone(self, zone_id: str) -> RemoteZone | None:
+        rrsets = await self._client.transfer()
+        if rrsets is None:
+            return None
+        self._listing = Listing(rrsets)
+        return RemoteZone(zone_id, apex_name_servers(self._listing, self._domain), LIMITS)
+
+    async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
+        return self._listing
+
+    async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
+        await self._client.update(build_update(self._domain, merge_edits(changes)))
+        return applied_receipt(changes)
+
+    async def find_unserved(self, zone: RemoteZone, items: Sequence[Item]) -> Mapping[ObjectKey, str]:
+        return await find_unserved(self._network, self._parameters.name_servers, self._listing, self._domain, items)
+
+    def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> Rfc2136Backend:
+        address = self._client.address
+        assert address is not None, "the zone was transferred"
+        return Rfc2136Backend(self._domain, address.host, address.port, self._primary.key)
+
+
+def describe_provider(identities: Identities, network: DnsClient, intervals: Intervals) -> ApiProvider:
+    return ApiProvider(
+        name=NAME,
+        title="RFC 2136 server",
+        codec=RRsetCodec(),
+        identities=identities,
+        parse_parameters=evaluate_parameters,
+        adopted_zone_id=None,
+        connect=lambda primary, parameters, zone, _: PrimaryBackend(
+            primary, parameters, Fqdn(zone.domain_name), network
+        ),
+        intervals=intervals,
+        record_adoption_field="spec.adoption.enabled",
+    )

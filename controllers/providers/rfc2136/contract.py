@@ -1,0 +1,101 @@
+"""The RFC 2136 Provider manifest and its ZoneClass parameters."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Annotated, Any, Final
+
+from pydantic import Field
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.provider import (
+    Display,
+    IdentityResource,
+    ProviderIdentity,
+    ProviderSpec,
+    ProviderVersion,
+    RecordSetContract,
+    RecordSetSchemas,
+    ZoneClassContract,
+    ZoneClassSchemas,
+    ZoneContract,
+    ZoneSchemas,
+    ZoneUnitContract,
+    build_provider_manifest,
+    empty_payload_schema,
+    payload_schema,
+)
+from controllers.probe.address import parse_server
+from controllers.providers.rfc2136.config import BINDING, GROUP
+from controllers.providers.rfc2136.identity.resource import RFC2136_IDENTITIES
+from controllers.providers.shared.api import ExistingZoneParameters, RecordAdoption, parse_payload
+from controllers.providers.shared.health.contract import with_routing
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from zonemodel.records import ALL_TYPES, CORE_TYPES
+
+MAX_NAME_SERVERS: Final = 32
+ENDPOINT: Final = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
+_DESCRIPTION: Final = "Manages records in existing zones of a DNS server with signed dynamic updates."
+
+
+class Parameters(ExistingZoneParameters):
+    """Settings of an RFC 2136 ZoneClass."""
+
+    name_servers: Annotated[
+        tuple[str, ...],
+        Field(
+            max_length=MAX_NAME_SERVERS,
+            description=(
+                "Servers that must answer with a record before it is Programmed, each an IP address or host name "
+                "with an optional :port. Defaults to the zone's NS records."
+            ),
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
+    ownership: Annotated[
+        OwnershipParameter,
+        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
+    ] = OwnershipParameter()
+
+
+def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:
+    """Parse the ZoneClass parameters, or return the condition that rejects them."""
+    parameters = parse_payload(Parameters, payload, "spec.parameters")
+    if isinstance(parameters, str):
+        return condition_false(Reason.INVALID_PARAMETERS, f"{parameters}.")
+    for index, server in enumerate(parameters.name_servers):
+        try:
+            parse_server(server)
+        except ValueError as error:
+            return condition_false(Reason.INVALID_PARAMETERS, f"spec.parameters.nameServers[{index}]: {error}.")
+    return parameters
+
+
+def provider_manifest() -> dict[str, Any]:
+    version = ProviderVersion(
+        name=BINDING.provider_version,
+        served=True,
+        storage=True,
+        identity=ProviderIdentity(resource=IdentityResource(group=GROUP, kind=RFC2136_IDENTITIES.kind)),
+        zone_class=ZoneClassContract(
+            schemas=ZoneClassSchemas(parameters=payload_schema(Parameters, "Settings of an RFC 2136 ZoneClass.")),
+            validation_rules=(OWNERSHIP_RULE,),
+        ),
+        zone=ZoneContract(
+            schemas=ZoneSchemas(adoption=empty_payload_schema("Must be empty. The domain identifies the zone."))
+        ),
+        record_set=with_routing(
+            RecordSetContract(
+                supported_types=CORE_TYPES,
+                extended_types=(ALL_TYPES,),
+                schemas=RecordSetSchemas(
+                    adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
+                ),
+            )
+        ),
+        zone_unit=ZoneUnitContract(atomic_replacement=True),
+    )
+    spec = ProviderSpec(display=Display(name="RFC 2136", description=_DESCRIPTION), versions=(version,))
+    return build_provider_manifest(BINDING.provider_name, spec)

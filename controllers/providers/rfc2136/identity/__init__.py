@@ -1,0 +1,1 @@
+"""The RFC2136Identity resource and its controller."""

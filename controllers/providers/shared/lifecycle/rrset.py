@@ -1,0 +1,202 @@
+"""A complete `Codec` for services whose unit of change is a whole record set of standard DNS data."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any, Final
+
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.providers.shared.api import AdoptionMatch, parse_adoption
+from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Receipt
+from controllers.providers.shared.lifecycle.protocol import Codec
+from ownership.member import Member
+from ownership.policy import Members
+from zonemodel.name import APEX, Fqdn, OwnerName, owner_fqdn, validate_name_length
+from zonemodel.records import RecordType, body_field, encode_bodies
+from zonemodel.records.rdata import canonical_rdata
+from zonemodel.records.txt import join_strings
+
+_RECORD_OVERHEAD_OCTETS: Final = 12
+"""TYPE, CLASS, TTL and RDLENGTH, and the two octets by which a name is longer on the wire than in text."""
+
+
+@dataclass(frozen=True)
+class RRset:
+    """A desired or listed record set.
+
+    Attributes:
+        ttl_s: None if the service does not report it.
+        rdatas: Sorted, in uncompressed wire format.
+        properties: Sorted names and values of the service's own settings.
+        unmanageable: Why no RecordSet can own this record set.
+        raw: The record set as the service listed it.
+    """
+
+    name: str
+    type: RecordType
+    ttl_s: int | None
+    rdatas: tuple[bytes, ...]
+    properties: tuple[tuple[str, str], ...] = ()
+    unmanageable: str | None = None
+    raw: Any = field(default=None, compare=False)
+
+    @property
+    def name_and_type(self) -> tuple[str, str]:
+        return self.name, self.type
+
+    @property
+    def id(self) -> str:
+        # The suffix keeps a RecordSet from owning what has replaced its record set.
+        return f"{self.name}/{self.type}{'/unmanageable' if self.unmanageable else ''}"
+
+    @cached_property
+    def values(self) -> tuple[bytes, ...]:
+        """The data in a form that is equal for equivalent record sets. It ignores where TXT strings are split."""
+        return tuple(sorted(_comparable(self.type, rdata) for rdata in self.rdatas))
+
+    @property
+    def fingerprint(self) -> str:
+        """Identifies the data. It omits the TTL, which some services adjust."""
+        return hashlib.sha256(",".join(value.hex() for value in self.values).encode()).hexdigest()[:32]
+
+    @property
+    def size(self) -> BatchSize:
+        """The number of records, and an upper bound of their octets in a DNS message."""
+        overhead = len(self.name) + _RECORD_OVERHEAD_OCTETS
+        return BatchSize(len(self.rdatas), sum(overhead + len(rdata) for rdata in self.rdatas))
+
+
+def _comparable(record_type: RecordType, rdata: bytes) -> bytes:
+    if record_type is RecordType.TXT:
+        return join_strings(rdata)
+    try:
+        return canonical_rdata(record_type.code, rdata)
+    except ValueError:
+        return rdata
+
+
+@dataclass(frozen=True, slots=True)
+class Edit:
+    """The change of one name and type from `old`, as it was listed, to `new`. None means that there is no record set."""
+
+    name: str
+    type: RecordType
+    old: RRset | None
+    new: RRset | None
+
+    @property
+    def name_and_type(self) -> tuple[str, str]:
+        return self.name, self.type
+
+
+def merge_edits(changes: Sequence[Change]) -> list[Edit]:
+    """Return one edit per name and type of a batch, in which a deletion may be followed by its replacement."""
+    edits: dict[tuple[str, str], Edit] = {}
+    for change in changes:
+        edit: Edit = change.request
+        deletion = edits.get(edit.name_and_type)
+        edits[edit.name_and_type] = edit if deletion is None else Edit(edit.name, edit.type, deletion.old, edit.new)
+    return list(edits.values())
+
+
+def applied_receipt(changes: Sequence[Change]) -> Receipt:
+    """Return the receipt of a batch that the service has committed, although it may have altered or dropped additions."""
+    created_ids = {change.item.key: (change.item.desired.id,) for change in changes if change.created}
+    return Receipt(created_ids, is_proof=True, may_differ=True)
+
+
+class RRsetCodec(Codec):
+    """`Item.desired` and the listed records are RRsets, and `Change.request` is an Edit."""
+
+    def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
+        name = owner_fqdn(OwnerName(source.name), domain)
+        try:
+            _check_name(source, domain)
+            desired = RRset(name, source.type, _require_ttl(source), _encode(source), self.properties(source))
+        except ValueError as error:
+            return Item(source, name, None, error=str(error))
+        match = parse_adoption(source.adoption)
+        adoption = Adoption(may_update=match is AdoptionMatch.TARGETS) if match is not None else None
+        return Item(source, name, desired, adoption)
+
+    def properties(self, source: UnitRecordSet) -> tuple[tuple[str, str], ...]:
+        """Return `RRset.properties`. Raises ValueError with the path of an invalid field."""
+        return ()
+
+    def diff(self, item: Item, records: Sequence[RRset]) -> Change | None:
+        desired: RRset = item.desired
+        if not records:
+            edit = Edit(desired.name, desired.type, None, desired)
+            return Change(item, edit, desired.size, created=(desired.fingerprint,))
+        (existing,) = records
+        if _is_in_sync(item, existing):
+            return None
+        return Change(item, Edit(desired.name, desired.type, existing, desired), existing.size + desired.size)
+
+    def delete(self, item: Item, records: Sequence[RRset]) -> Change:
+        (existing,) = records
+        edit = Edit(existing.name, existing.type, existing, None)
+        return Change(item, edit, existing.size, deleted_ids=(existing.id,))
+
+    def fingerprints(self, record: RRset) -> Sequence[str]:
+        return () if record.unmanageable else (record.fingerprint,)
+
+    def cname_target(self, record: RRset) -> str | None:
+        if record.type is not RecordType.CNAME or not record.rdatas:
+            return None
+        return str(record.type.model.from_rdata(record.values[0]))
+
+    def txt_values(self, record: RRset) -> Iterable[bytes]:
+        return record.values
+
+    def members(self, record: RRset, candidates: Iterable[Member]) -> Members:
+        return {_to_member(record.type, rdata) for rdata in record.rdatas}
+
+    def unmanageable(self, record: RRset) -> str | None:
+        return record.unmanageable
+
+    def keeps_targets(self, item: Item, records: Sequence[RRset]) -> bool:
+        return set(records[0].values) <= set(item.desired.values)
+
+
+def _check_name(source: UnitRecordSet, domain: Fqdn) -> None:
+    if error := validate_name_length(OwnerName(source.name), domain):
+        raise ValueError(f"name: {error}")
+    if source.type is RecordType.NS and source.name == APEX:
+        raise ValueError('name: must name a child zone for type NS, got "@"')
+
+
+def _require_ttl(source: UnitRecordSet) -> int:
+    if source.ttl is None:
+        raise ValueError("ttl: is required")
+    return source.ttl
+
+
+def _encode(source: UnitRecordSet) -> tuple[bytes, ...]:
+    try:
+        return encode_bodies(source, source.type)
+    except ValueError as error:
+        raise ValueError(f"{body_field(source.type, source)}: {error}") from error
+
+
+def _is_in_sync(item: Item, existing: RRset) -> bool:
+    desired: RRset = item.desired
+    if existing.ttl_s is not None and desired.ttl_s is not None and existing.ttl_s != desired.ttl_s:
+        return False
+    if existing.properties != desired.properties:
+        return False
+    # Only `spec.rdata` says where TXT strings are split.
+    if desired.type is RecordType.TXT and item.source.rdata:
+        return existing.rdatas == desired.rdatas
+    return existing.rdatas == desired.rdatas or existing.values == desired.values
+
+
+def _to_member(record_type: RecordType, rdata: bytes) -> Member | None:
+    model = record_type.model
+    try:
+        return Member.from_text(record_type, model.to_text(model.from_rdata(rdata))).identity
+    except ValueError:
+        return None

@@ -1,0 +1,118 @@
+"""The webhook Provider manifest and its payloads."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import Annotated, Any, Final
+
+from pydantic import Field
+
+from controllers.api.condition import ConditionResult, Reason, condition_false
+from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.provider import (
+    Display,
+    ProviderSpec,
+    ProviderVersion,
+    RecordSetContract,
+    RecordSetSchemas,
+    ZoneClassContract,
+    ZoneClassSchemas,
+    ZoneContract,
+    ZoneSchemas,
+    build_provider_manifest,
+    empty_payload_schema,
+    payload_schema,
+)
+from controllers.providers.shared.api import ExistingZoneParameters, Payload, RecordAdoption, parse_payload
+from controllers.providers.shared.health.contract import with_routing
+from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
+from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+
+MAX_PROPERTIES: Final = 16
+ENDPOINT: Final = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
+_DESCRIPTION: Final = "Manages records in existing zones through an external-dns webhook that the operator configured."
+
+
+class Parameters(ExistingZoneParameters):
+    """Settings of a webhook ZoneClass."""
+
+    endpoint: Annotated[
+        str, Field(pattern=NAME_PATTERN, description="Name of a webhook endpoint that the operator configured.")
+    ]
+    ownership: Annotated[
+        OwnershipParameter,
+        Field(description="Record ownership tracking for zones with several writers. Disabled by default."),
+    ] = OwnershipParameter()
+
+
+class Property(Payload):
+    """A provider-specific property."""
+
+    name: Annotated[str, Field(min_length=1, max_length=128, description="Name, which the endpoint must allow.")]
+    value: Annotated[str, Field(max_length=512, description="Value, which is sent unchanged.")]
+
+
+class Options(Payload):
+    """Settings of a RecordSet at a webhook."""
+
+    provider_specific: Annotated[
+        tuple[Property, ...],
+        Field(
+            max_length=MAX_PROPERTIES,
+            description="Properties to send with the records, as in a DNSEndpoint.",
+            json_schema_extra={"x-kubernetes-list-type": "atomic"},
+        ),
+    ] = ()
+
+
+def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:
+    """Parse the ZoneClass parameters, or return the condition that rejects them."""
+    parameters = parse_payload(Parameters, payload, "spec.parameters")
+    return condition_false(Reason.INVALID_PARAMETERS, f"{parameters}.") if isinstance(parameters, str) else parameters
+
+
+def check_endpoint(
+    endpoints: Mapping[str, WebhookEndpoint], parameters: Parameters, namespace: str
+) -> ConditionResult | None:
+    """Return why a ZoneClass in this namespace cannot use the endpoint that it names, if it cannot."""
+    endpoint = endpoints.get(parameters.endpoint)
+    if endpoint is None or not endpoint.allows(namespace):
+        message = (
+            f"spec.parameters.endpoint: no webhook endpoint named {parameters.endpoint} is configured for namespace "
+            f"{namespace}. The operator sets them with --webhook-endpoints, or providers.webhook.endpoints in the chart."
+        )
+        return condition_false(Reason.DENIED_BY_POLICY, message)
+    if parameters.ownership.owner is not None and RecordType.TXT not in endpoint.types:
+        message = f"spec.parameters.ownership: requires TXT records, which endpoint {endpoint.name} does not support."
+        return condition_false(Reason.INVALID_PARAMETERS, message)
+    return None
+
+
+def provider_manifest() -> dict[str, Any]:
+    # There is no `atomicReplacement`: a webhook may apply one request in several steps, and in any order.
+    version = ProviderVersion(
+        name=BINDING.provider_version,
+        served=True,
+        storage=True,
+        zone_class=ZoneClassContract(
+            schemas=ZoneClassSchemas(parameters=payload_schema(Parameters, "Settings of a webhook ZoneClass.")),
+            validation_rules=(OWNERSHIP_RULE,),
+        ),
+        zone=ZoneContract(
+            schemas=ZoneSchemas(adoption=empty_payload_schema("Must be empty. The domain identifies the zone."))
+        ),
+        record_set=with_routing(
+            RecordSetContract(
+                supported_types=CORE_TYPES,
+                extended_types=(ALL_TYPES,),
+                schemas=RecordSetSchemas(
+                    options=payload_schema(Options, "Settings of a RecordSet at a webhook."),
+                    adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
+                ),
+            )
+        ),
+    )
+    spec = ProviderSpec(display=Display(name="Webhook", description=_DESCRIPTION), versions=(version,))
+    return build_provider_manifest(BINDING.provider_name, spec)

@@ -1,0 +1,1 @@
+"""The webhook provider's ZoneClass controller."""

@@ -1,0 +1,38 @@
+"""The webhook provider's ZoneUnit controller. It sends the finalizer and status patches that the lifecycle computes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from controllers.providers.shared.context import ControllerContext
+from controllers.providers.shared.keys import KeyMapper
+from controllers.providers.shared.lifecycle.protocol import ApiProvider
+from controllers.providers.shared.lifecycle.reconciler import Lifecycle
+from controllers.providers.shared.reporter import MAX_COOLDOWN_S
+from controllers.runtime.controller import Controller, Watches
+from controllers.runtime.writes import PatchSequence, send_patches
+from kube.client import Client
+from kube.objects import ObjectKey
+
+
+def setup_zone_unit_controller(
+    client: Client,
+    context: ControllerContext,
+    watches: Watches,
+    provider: ApiProvider,
+) -> Controller[ObjectKey]:
+    """Create the ZoneUnit controller and register its watches."""
+
+    async def send(patches: Iterable[PatchSequence]) -> None:
+        await send_patches(client, patches)
+
+    lifecycle = Lifecycle(provider, context, send)
+    controller = Controller("webhook-zone-unit", lifecycle.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
+    keys = KeyMapper(context)
+    watches.on_delete(context.informers.zone_units, lifecycle.forget_unit)
+    watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)
+    watches.watch(context.informers.zone_classes, keys.zones_for_zone_class, controller)
+    watches.watch(context.informers.providers, keys.zones_for_provider, controller)
+    watches.watch(context.converted_classes, keys.zones_using_class, controller)
+    watches.watch(context.health.changed, lambda zone: (zone,), controller)
+    return controller

@@ -1,0 +1,224 @@
+"""BIND, Knot and PowerDNS as primaries on loopback, to which zones can be added while they run."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import sqlite3
+import subprocess
+import time
+import urllib.request
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from contextlib import closing, suppress
+from pathlib import Path
+
+import dns.exception
+import dns.message
+import dns.name
+import dns.query
+import dns.rcode
+import dns.rdata
+import dns.rdatatype
+import dns.tsig
+import dns.update
+
+from tools.ports import free_port
+from tools.process import ManagedProcess
+
+HOST = "127.0.0.1"
+KEY_NAME, ALGORITHM, SECRET = "dns-api", "hmac-sha256", "c2VjcmV0LW9mLXRoZS10ZXN0LXByaW1hcnktMzJieXQ="
+KEY = dns.tsig.Key(KEY_NAME, SECRET, ALGORITHM)
+TIMEOUT_S = 60.0
+ZONE_TEXT = "$TTL 300\n@ SOA ns.example.net. hostmaster.example.net. 1 3600 600 86400 60\n@ NS ns.example.net.\n"
+
+Record = tuple[str, str, int, str]
+"""Owner name without the trailing dot, type, TTL and RFC 1035 text."""
+
+
+def wait_for(condition: Callable[[], object], process: ManagedProcess) -> None:
+    """Wait until a starting or reloading server meets a condition."""
+    deadline = time.monotonic() + TIMEOUT_S
+    while time.monotonic() < deadline:
+        process.assert_running()
+        with suppress(OSError, EOFError, dns.exception.DNSException):
+            if condition():
+                return
+        time.sleep(0.02)
+    raise AssertionError(f"timed out: {process.output()[-2000:]}")
+
+
+class Server(ABC):
+    """A primary that lets KEY transfer and update every zone. It starts when the first zone is added."""
+
+    def __init__(self, folder: Path) -> None:
+        folder.mkdir(exist_ok=True)
+        self.folder = folder
+        self.port = free_port()
+        self.domains: list[str] = []
+        self.process = ManagedProcess(self._command(), folder / "log")
+
+    @abstractmethod
+    def _command(self) -> list[str]: ...
+
+    @abstractmethod
+    def _load_zone(self, domain: str) -> None: ...
+
+    def add_zone(self, domain: str) -> None:
+        self.domains.append(domain)
+        self._load_zone(domain)
+        wait_for(lambda: self.records(domain), self.process)
+
+    def stop(self) -> None:
+        self.process.stop(signal.SIGKILL)
+
+    def records(self, domain: str) -> set[Record]:
+        messages = dns.query.xfr(HOST, domain, port=self.port, keyring=KEY, relativize=False, lifetime=TIMEOUT_S)
+        return {
+            (rrset.name.to_text(True), dns.rdatatype.to_text(rrset.rdtype), rrset.ttl, _to_text(rdata, message))
+            for message in messages
+            for rrset in message.answer
+            for rdata in rrset
+        }
+
+    def set_records(self, domain: str, name: str, rdtype: str, ttl: int, *texts: str) -> None:
+        update = dns.update.UpdateMessage(domain, keyring=KEY)
+        update.delete(f"{name}.", rdtype)
+        for text in texts:
+            update.add(f"{name}.", ttl, dns.rdata.from_text("IN", rdtype, text))
+        assert dns.query.tcp(update, HOST, TIMEOUT_S, self.port).rcode() == dns.rcode.NOERROR
+
+    def nsupdate(self, domain: str, *commands: str) -> None:
+        lines = [f"server {HOST} {self.port}", f"key {ALGORITHM}:{KEY_NAME} {SECRET}", f"zone {domain}", *commands]
+        subprocess.run(["nsupdate", "-v"], input="\n".join([*lines, "send\n"]), text=True, check=True)
+
+
+def _to_text(rdata: dns.rdata.Rdata, message: dns.message.Message) -> str:
+    if dns.rdatatype.to_text(rdata.rdtype) not in ("MB", "MG", "MR", "MINFO"):
+        return rdata.to_text()
+    # dnspython leaves the names in these types compressed.
+    wire, names = (message.wire or b"") + (rdata.to_wire() or b""), b""
+    offset = len(message.wire or b"")
+    while offset < len(wire):
+        name, used = dns.name.from_wire(wire, offset)
+        names, offset = names + (name.to_wire() or b""), offset + used
+    return dns.rdata.GenericRdata(rdata.rdclass, rdata.rdtype, names).to_text()
+
+
+class _FileServer(Server):
+    @abstractmethod
+    def _configuration(self) -> str: ...
+
+    def _load_zone(self, domain: str) -> None:
+        (self.folder / f"{domain}.zone").write_text(ZONE_TEXT)
+        (self.folder / "server.conf").write_text(self._configuration())
+        if len(self.domains) == 1:
+            self.process.start()
+        else:
+            os.kill(self.process.pid, signal.SIGHUP)
+
+
+class Bind(_FileServer):
+    def _command(self) -> list[str]:
+        return ["/usr/sbin/named", "-g", "-n", "1", "-c", str(self.folder / "server.conf")]
+
+    def _configuration(self) -> str:
+        zones = "".join(f'zone "{each}" {{ type primary; file "{each}.zone"; }};\n' for each in self.domains)
+        return f"""options {{
+    directory "{self.folder}";
+    listen-on port {self.port} {{ {HOST}; }};
+    listen-on-v6 {{ none; }};
+    pid-file none;
+    session-keyfile none;
+    recursion no;
+    notify no;
+    dnssec-validation no;
+    check-names primary ignore;
+    allow-transfer {{ key "{KEY_NAME}"; }};
+    allow-update {{ key "{KEY_NAME}"; }};
+}};
+controls {{ }};
+key "{KEY_NAME}" {{ algorithm {ALGORITHM}; secret "{SECRET}"; }};
+{zones}"""
+
+
+class Knot(_FileServer):
+    def _command(self) -> list[str]:
+        return ["/usr/sbin/knotd", "-c", str(self.folder / "server.conf")]
+
+    def _configuration(self) -> str:
+        zones = "".join(f"  - domain: {each}\n" for each in self.domains)
+        return f"""server:
+    rundir: "{self.folder}"
+    listen: {HOST}@{self.port}
+log:
+  - target: stderr
+    any: info
+database:
+    storage: "{self.folder}"
+key:
+  - id: {KEY_NAME}
+    algorithm: {ALGORITHM}
+    secret: {SECRET}
+acl:
+  - id: writer
+    key: {KEY_NAME}
+    action: [transfer, update]
+template:
+  - id: default
+    storage: "{self.folder}"
+    zonefile-sync: -1
+    acl: writer
+zone:
+{zones}"""
+
+
+class PowerDns(Server):
+    """PowerDNS with SQLite. Its HTTP API is at `api_url`."""
+
+    API_KEY = "secret"
+
+    def __init__(self, folder: Path) -> None:
+        self._api_port = free_port()
+        self.api_url = f"http://{HOST}:{self._api_port}"
+        super().__init__(folder)
+
+    def _command(self) -> list[str]:
+        settings = {
+            "config-dir": self.folder,
+            "socket-dir": self.folder,
+            "launch": "gsqlite3",
+            "gsqlite3-database": self.folder / "zones.db",
+            "local-address": HOST,
+            "local-port": self.port,
+            "dnsupdate": "yes",
+            "api": "yes",
+            "api-key": self.API_KEY,
+            "webserver-port": self._api_port,
+            "security-poll-suffix": "",
+        }
+        return ["/usr/sbin/pdns_server", *(f"--{name}={value}" for name, value in settings.items())]
+
+    def start(self) -> None:
+        (self.folder / "pdns.conf").touch()
+        with closing(sqlite3.connect(self.folder / "zones.db")) as database:
+            database.executescript(Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql").read_text())
+        self.process.start()
+        wait_for(lambda: self._post("tsigkeys", name=KEY_NAME, algorithm=ALGORITHM, key=SECRET), self.process)
+
+    def _load_zone(self, domain: str) -> None:
+        if not (self.folder / "zones.db").exists():
+            self.start()
+        zone = {"name": f"{domain}.", "kind": "Native", "nameservers": ["ns.example.net."]}
+        self._post("zones", **zone, master_tsig_key_ids=[f"{KEY_NAME}."])
+        self._post(f"zones/{domain}./metadata", kind="TSIG-ALLOW-DNSUPDATE", metadata=[KEY_NAME])
+
+    def _post(self, path: str, **body: object) -> bytes:
+        url = f"{self.api_url}/api/v1/servers/localhost/{path}"
+        request = urllib.request.Request(url, json.dumps(body).encode(), {"X-API-Key": self.API_KEY})
+        with urllib.request.urlopen(request, timeout=TIMEOUT_S) as response:
+            return bytes(response.read())
+
+
+SERVERS: dict[str, type[Server]] = {"bind": Bind, "knot": Knot, "powerdns": PowerDns}

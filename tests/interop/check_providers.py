@@ -1,0 +1,30 @@
+"""Run the conformance suite against real servers: over RFC 2136, and through `external-dns --webhook-server`."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from tests.interop.check_external_dns import find_binary
+from tools.process import ROOT
+
+
+def run_suite(provider: str, **environment: str) -> None:
+    # The namespace frees the fixed port of external-dns, and keeps the servers from reaching the network.
+    command = ["tools/with-netns", sys.executable, "-m", "pytest", "-q", "--tb=short", "--show-capture=no"]
+    command += ["tests/conformance", "-m", "", "-k", provider]
+    subprocess.check_call(command, cwd=ROOT, env=os.environ | environment)
+
+
+@pytest.mark.parametrize("server", ["bind", "knot", "powerdns"])
+def test_rfc2136(server: str) -> None:
+    run_suite("rfc2136", DNS_API_RFC2136_SERVER=server)
+
+
+@pytest.mark.timeout(5400)
+@pytest.mark.parametrize("service", ["powerdns", "route53", "route53-private"])
+def test_webhook(service: str) -> None:
+    run_suite("webhook", DNS_API_WEBHOOK_SERVICE=service, DNS_API_EXTERNAL_DNS=str(find_binary()))
