@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from functools import cache, lru_cache
 from typing import Any, Final
 
@@ -27,17 +28,27 @@ class Model(BaseModel):
 
 
 _MAX_INTERNED: Final = 1024
-_interned: dict[tuple[object, ...], Model] = {}
+_interned: defaultdict[type[Model], dict[tuple[object, ...], Model]] = defaultdict(dict)
+"""Each type has its own table, so that conditions, which keep changing, do not evict references."""
 
 
 def _intern(model: Model) -> Model:
-    if len(_interned) >= _MAX_INTERNED:
-        _interned.clear()
-    return _interned.setdefault((type(model), *vars(model).values()), model)
+    table = _interned[type(model)]
+    if len(table) >= _MAX_INTERNED:
+        table.clear()
+    fields = vars(model)
+    try:
+        return table.setdefault(tuple([fields[name] for name in type(model).__pydantic_fields__]), model)
+    except TypeError:  # A free-form object is not hashable.
+        return model
 
 
 INTERNED: Final = AfterValidator(_intern)
-"""An annotation that shares equal values of a hashable model. An instance takes up to 1 KB in every cached object."""
+"""An annotation that shares equal values of a model. An instance takes up to 1 KB in every cached object."""
+
+
+_SMALL_DICT_KEYS: Final = 10
+"""Up to this size, a plain dict is smaller than one with shared keys."""
 
 
 class CompactModel(Model):
@@ -48,9 +59,10 @@ class CompactModel(Model):
     """
 
     def model_post_init(self, _context: Any, /) -> None:
-        fields = _shared_keys(type(self)).copy()
-        fields.update(vars(self))
-        object.__setattr__(self, "__dict__", fields)
+        if len(vars(self)) > _SMALL_DICT_KEYS:
+            fields = _shared_keys(type(self)).copy()
+            fields.update(vars(self))
+            object.__setattr__(self, "__dict__", fields)
         object.__setattr__(self, "__pydantic_fields_set__", _shared_set(frozenset(self.__pydantic_fields_set__)))
 
 

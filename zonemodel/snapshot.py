@@ -18,7 +18,8 @@ from zonemodel.rrset import RRset, RRsetVariant
 
 MAX_INLINE_BYTES: Final = 16 * 1024
 PAGE_TARGET_BYTES: Final = 8 * 1024
-_PAGE_REF_BYTES: Final = 128
+_PAGE_REF_BYTES: Final = 2 * 128
+"""What an entry of the page list costs an edit. The manifest is stored again when a name server reports its status."""
 _MIN_RDATA_OCTETS: Final = {each.code: 5 for each in SIGNER_TYPES.values()} | {rdtype.RRSIG: 20, rdtype.NSEC: 1}
 
 

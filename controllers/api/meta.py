@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import cached_property
 from typing import Annotated, Any, Generic, TypeVar
 
 from pydantic import Field
@@ -74,7 +75,7 @@ class FullRef(Model):
     namespace: Annotated[str, Field(description="Namespace of the object.")]
     name: Annotated[str, Field(description="Name of the object.")]
 
-    @property
+    @cached_property
     def key(self) -> ObjectKey:
         return ObjectKey(self.namespace, self.name)
 

@@ -12,7 +12,7 @@ from pydantic import Field, PrivateAttr, ValidationError
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
 from controllers.api.zone import ProviderData
-from zonemodel.model import INTERNED, Model
+from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import BODY_FIELDS, MAX_TTL_S, RecordBodies, RecordType
 
 
@@ -72,7 +72,7 @@ class RecordSetZoneStatus(Model):
 InternedZoneStatus = Annotated[RecordSetZoneStatus, INTERNED]
 
 
-class RecordSetStatus(Model):
+class RecordSetStatus(CompactModel):
     """The observed state of a RecordSet."""
 
     observed_generation: Annotated[int | None, Field(ge=0, description="Generation that this status is based on.")] = (

@@ -19,7 +19,7 @@ from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.record_withdrawal import WITHDRAWAL_KEYS, UnitWithdrawal, UnitWithdrawalStatus
 from controllers.api.zone import Secondary
 from kube.objects import ObjectKey
-from zonemodel.model import INTERNED, Model
+from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
 PART_NAME: Final = re.compile(r"(?P<zone>.+)\.part-(?P<part>[0-9]+)\Z")
@@ -97,7 +97,7 @@ class ZoneUnitSpec(Model):
     """The desired state for the provider to program."""
 
     provider: Annotated[ProviderRef, INTERNED, Field(description="Provider and its storage version.")]
-    zone: Annotated[UnitZone, Field(description="Desired state of the zone.")]
+    zone: Annotated[UnitZone, INTERNED, Field(description="Desired state of the zone.")]
     part: Annotated[
         int, Field(ge=0, description="Part number. Large zones are split into parts; part 0 is the primary.")
     ] = 0
@@ -147,7 +147,7 @@ class UnitZoneStatus(Model):
     provider: Annotated[PrivateProviderData | None, Field(description="Provider-specific status of the zone.")] = None
 
 
-class UnitRecordSetStatus(Model):
+class UnitRecordSetStatus(CompactModel):
     """The provider's result for one record set."""
 
     record_set_namespace: Annotated[str, Field(description="Namespace of the RecordSet.")]

@@ -94,21 +94,29 @@ async def delete_unchanged(client: Client, ref: ResourceRef, meta: ObjectMeta) -
 
 async def run_concurrently(writes: Iterable[Coroutine[Any, Any, None]]) -> None:
     """Run the writes with bounded concurrency. After all have finished, raise the first error."""
-    semaphore = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
     pending = tuple(writes)
+    remaining = enumerate(pending)
+    errors: dict[int, Exception] = {}
 
-    async def run(write: Coroutine[Any, Any, None]) -> None:
-        async with semaphore:
-            await write
+    # A task for each write would take megabytes in a bulk load, and Python returns little memory to the system.
+    async def work() -> None:
+        for index, write in remaining:
+            try:
+                await write
+            except Exception as error:  # noqa: BLE001 - raised below
+                errors[index] = error
 
+    workers = [work() for _ in pending[:MAX_CONCURRENT_WRITES]]
     try:
-        results = await asyncio.gather(*map(run, pending), return_exceptions=True)
+        interruptions = await asyncio.gather(*workers, return_exceptions=True)
     finally:
-        for write in pending:
-            write.close()  # After a cancellation, some may never have started.
-    for result in results:
-        if isinstance(result, BaseException):
-            raise result
+        for _, write in remaining:
+            write.close()  # After a cancellation, some have never started.
+    for interruption in interruptions:
+        if interruption is not None:  # Something that a write awaited was cancelled.
+            raise interruption
+    if errors:
+        raise errors[min(errors)]
 
 
 K = TypeVar("K", bound=Hashable)

@@ -33,7 +33,6 @@ from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
 from server.zone.lookup import SERVICE_TARGET_OFFSETS, resolve
 from server.zone.version import Zone
-from server.zone.weights import Choices
 from zonemodel import rdtype
 from zonemodel.rrset import RRset
 
@@ -145,7 +144,7 @@ class Responder:
         if zone is None:
             return self._reject(query, question, NOT_READY)
         dnssec_ok, max_octets = query.edns is not None and query.edns.dnssec_ok, self._limit_bytes(query)
-        compute = partial(self.compute_answer, question, zone, query.transport, dnssec_ok)
+        compute = partial(self._compute_answer, question, zone, query.transport, dnssec_ok)
         if query.transport:
             answer = compute(_MAX_INLINE_OCTETS)
             if len(answer.body) > _MAX_INLINE_OCTETS:
@@ -154,21 +153,23 @@ class Responder:
             answer = compute(max_octets)
         return self._build_reply(query, question, answer)
 
-    def compute_answer(
+    def _compute_answer(
         self,
         question: Question,
         zone: Zone,
         transport: Transport,
         dnssec_ok: bool,
         max_octets: int,
-        choices: Choices | None = None,
     ) -> Answer:
         """Compute the answer, stopping early once it exceeds `max_octets`."""
         index, find = zone.index, self._catalog.find
-        if choices is None and zone.weights:
-            choices = Choices(zone.weights)
         reply = resolve(
-            index, question.name, question.qtype, lambda *target: find(*target) != index.origin, max_octets, choices
+            index,
+            question.name,
+            question.qtype,
+            lambda *target: find(*target) != index.origin,
+            max_octets,
+            zone.weights,
         )
         if question.qtype == rdtype.ANY and reply.final_rrsets and not transport:
             chosen = min(reply.final_rrsets.values(), key=_any_sort_key)  # One RRset is enough (RFC 8482 section 4.1).

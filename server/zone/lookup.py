@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import Final
 
 from server.zone.index import NO_RRSETS, RRsetsByType, ZoneIndex, wildcard_name
-from server.zone.weights import Choices
+from server.zone.weights import Weights
 from zonemodel import rdtype
 from zonemodel.name import MAX_LABEL_OCTETS, MAX_NAME_OCTETS, WireName, is_within
 from zonemodel.rrset import RRset
@@ -42,7 +42,7 @@ class LookupResult:
         additional: Optional additional records.
         chain: The names looked up, starting with the QNAME.
         final_rrsets: The RRsets at the last name in the chain.
-        choices: Selects the variants of weighted RRsets, if the zone has any.
+        weights: The weighted RRsets of the zone.
         variant_signatures: The RRSIG data of each variant in the answer, by its owner there and its type.
     """
 
@@ -56,7 +56,7 @@ class LookupResult:
     additional: list[RRset] = field(default_factory=list)
     chain: list[WireName] = field(default_factory=list)
     final_rrsets: RRsetsByType = field(default_factory=dict)
-    choices: Choices | None = None
+    weights: Weights | None = None
     variant_signatures: dict[tuple[WireName, int], tuple[bytes, ...]] = field(default_factory=dict)
 
     @property
@@ -70,14 +70,14 @@ def resolve(
     qtype: int,
     is_in_other_zone: Callable[[WireName, int], bool] | None = None,
     max_octets: int = _MAX_MESSAGE_OCTETS,
-    choices: Choices | None = None,
+    weights: Weights | None = None,
 ) -> LookupResult:
     """Look up a lowercase, in-zone QNAME.
 
     CNAME and DNAME chains are followed until they leave the zone, enter a nested zone (`is_in_other_zone`), loop
     or reach MAX_CHAIN. Glue lookup stops once the response is certain to exceed `max_octets`.
     """
-    result = LookupResult(max_octets, choices=choices)
+    result = LookupResult(max_octets, weights=weights)
     name: WireName | None = qname
     while name is not None and name not in result.chain and len(result.chain) < MAX_CHAIN:
         result.chain.append(name)
@@ -142,9 +142,10 @@ def _match(index: ZoneIndex, name: WireName, sets: RRsetsByType, qtype: int, res
 
 def _choose_variant(name: WireName, rrset: RRset, result: LookupResult) -> RRset:
     """Return the records with which to answer for `name`: those of one variant if the RRset has weights."""
-    variant = result.choices.choose(rrset) if result.choices is not None else None
-    if variant is None:
+    weighted = result.weights.get((rrset.owner, rrset.rdtype)) if result.weights else None
+    if weighted is None:
         return rrset
+    variant = weighted.draw()
     result.variant_signatures[name, rrset.rdtype] = variant.signatures
     return variant.rrset
 

@@ -158,7 +158,7 @@ def test_pages_are_balanced_and_one_edit_changes_one_page() -> None:
 def test_page_count_is_a_power_of_two_and_keeps_pages_within_bounds(size: int, current: int) -> None:
     count = page_count_for(size, current)
     assert count == 0 or count & (count - 1) == 0
-    assert size <= MAX_INLINE_BYTES if count == 0 else size // count <= 2 * max(PAGE_TARGET_BYTES, 128 * count)
+    assert size <= MAX_INLINE_BYTES if count == 0 else size // count <= 2 * max(PAGE_TARGET_BYTES, 256 * count)
     assert page_count_for(size, count) == count, "page count must be stable"
 
 

@@ -13,7 +13,7 @@ from zonemodel.field import (
     FieldError,
     validate_unique,
 )
-from zonemodel.model import Model
+from zonemodel.model import CompactModel
 from zonemodel.records.model import (
     ATOMIC_LIST,
     BodyT,
@@ -37,7 +37,7 @@ def format_address(value: str | bytes | IPv4Address | IPv6Address) -> str:
     return str(address)
 
 
-class ABody(Model):
+class ABody(CompactModel):
     """The data of an A record set (RFC 1035 section 3.4.1)."""
 
     addresses: Annotated[
@@ -47,7 +47,7 @@ class ABody(Model):
     ]
 
 
-class AAAABody(Model):
+class AAAABody(CompactModel):
     """The data of an AAAA record set (RFC 3596)."""
 
     addresses: Annotated[

@@ -12,7 +12,7 @@ from zonemodel.field import (
     FieldError,
     FieldErrorType,
 )
-from zonemodel.model import Model
+from zonemodel.model import CompactModel
 from zonemodel.name import (
     APEX,
 )
@@ -25,7 +25,7 @@ from zonemodel.records.model import (
 )
 
 
-class CNAMEBody(Model):
+class CNAMEBody(CompactModel):
     """The data of a CNAME record (RFC 1035 section 3.3.1)."""
 
     target: Annotated[

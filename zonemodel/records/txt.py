@@ -15,7 +15,7 @@ from zonemodel.field import (
     require_string,
     validate_unique,
 )
-from zonemodel.model import Model
+from zonemodel.model import CompactModel
 from zonemodel.records.model import (
     ATOMIC_LIST,
     MAX_STRING_OCTETS,
@@ -33,7 +33,7 @@ MAX_TEXT_BYTES: Final = 4000
 _NOT_PRINTABLE: Final = re.compile(r"[^\x20-\x7e]")
 
 
-class TXTBody(Model):
+class TXTBody(CompactModel):
     """The data of a TXT record set (RFC 1035 section 3.3.14)."""
 
     values: Annotated[

@@ -179,14 +179,13 @@ def deletion_blocked_reason(inputs: ZoneInputs) -> str:
 
 def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Reject a Zone whose existing ZoneUnit belongs to another domain, Provider or ZoneClass."""
-    zone_class = class_key_of(zone)
+    wanted = (zone.spec.domain_name, zone.spec.provider.name, class_key_of(zone))
     for unit in inputs.units:
-        existing = unit.spec.zone
-        for description, expected, actual in (
-            ("domain", existing.domain_name, zone.spec.domain_name),
-            ("Provider", unit.spec.provider.name, zone.spec.provider.name),
-            ("ZoneClass", existing.zone_class_ref.key, zone_class),
-        ):
+        spec = unit.spec
+        bound = (spec.zone.domain_name, spec.provider.name, spec.zone.zone_class_ref.key)
+        if bound == wanted:
+            continue
+        for description, expected, actual in zip(("domain", "Provider", "ZoneClass"), bound, wanted, strict=True):
             if expected != actual:
                 return condition_false(
                     Reason.MANAGED_RESOURCE_MISMATCH,

@@ -343,6 +343,16 @@ def _with_items(spec: ZoneUnitSpec, draft: Draft) -> ZoneUnitSpec:
     return spec.model_copy(update={"record_sets": retained})
 
 
+def _build_part(
+    empty: ZoneUnitSpec, part: int, items: tuple[UnitRecordSet, ...], stored: ZoneUnitSpec | None
+) -> ZoneUnitSpec:
+    """Return the spec of a part. It is `stored` itself if that is up to date, which is cheap to recognize later."""
+    fields = vars(empty) | {"part": part, "record_sets": items}
+    if stored is not None and vars(stored) == fields:
+        return stored
+    return empty.model_copy(update=fields)
+
+
 def _apply_guard(draft: Draft, cache: CompositionCache) -> tuple[GuardedChangeSet | None, frozenset[ObjectKey]]:
     """Revert the changes that need confirmation or are being batched. Return the change set and their RecordSets."""
     change_set = _unconfirmed_changes(draft, cache)
@@ -529,15 +539,13 @@ class _ZoneComposer:
     def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:
         """Return the desired spec of every part that is still needed."""
         placed = self._place_items(pending, additions)
-        existing = {unit.spec.part for unit in self.draft.inputs.units}
+        existing = {unit.spec.part: unit.spec for unit in self.draft.inputs.units}
         # List a part only after it exists, so that a listed but missing part always indicates data loss.
-        listed = tuple(sorted((placed.keys() & existing) - {0}))
+        listed = tuple(sorted((placed.keys() & existing.keys()) - {0}))
         storage = contracts_of(self.draft.inputs)[1]
         provider = ProviderRef(name=self.zone.spec.provider.name, version=storage.version.name)
         empty = ZoneUnitSpec(provider=provider, zone=self._build_unit_zone())
-        specs = {
-            part: empty.model_copy(update={"part": part, "record_sets": tuple(items)}) for part, items in placed.items()
-        }
+        specs = {part: _build_part(empty, part, tuple(items), existing.get(part)) for part, items in placed.items()}
         specs[0] = specs[0].model_copy(update={"parts": listed})
         return specs
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, TypeVar
 
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import Replacement, find_replacements, involves_cname
@@ -20,11 +20,7 @@ from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
 from zonemodel.records import RecordBodies, RecordType
 
-
-class _MeasuredItem(NamedTuple):
-    item: UnitRecordSet
-    result: UnitRecordSetStatus | None
-    size_bytes: int
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +33,8 @@ class MergedZoneUnit:
     observed_parts: frozenset[int]
     delegations: Mapping[ObjectKey, UnitRecordSet] = field(default_factory=dict)
     units: Sequence[ZoneUnit] = ()
-    _sizes: dict[ObjectKey, _MeasuredItem] = field(default_factory=dict, compare=False, repr=False)
+    listed: int = 0
+    """The number of items and results in `units`, including duplicates."""
 
     @classmethod
     def empty(cls) -> MergedZoneUnit:
@@ -59,31 +56,21 @@ class MergedZoneUnit:
         return merged, {key for key in _mentioned_keys((*removed, *added)) if self._differs_at(key, merged)}
 
     def _exchange_parts(
-        self, removed: Sequence[ZoneUnit], added: Iterable[ZoneUnit], units: Sequence[ZoneUnit]
+        self, removed: Sequence[ZoneUnit], added: Sequence[ZoneUnit], units: Sequence[ZoneUnit]
     ) -> MergedZoneUnit:
         """Return the view of `units`: this one without the content of `removed`, and with that of `added`."""
-        items, part_of, results = dict(self.items), dict(self.part_of), dict(self.results)
-        delegations = dict(self.delegations)
-        for unit in removed:
-            for item in unit.spec.record_sets:
-                items.pop(item.key, None)
-                part_of.pop(item.key, None)
-                delegations.pop(item.key, None)
-            for result in unit.status.record_sets:
-                results.pop(result.key, None)
-        for unit in added:
-            for item in unit.spec.record_sets:
-                items[item.key] = item
-                part_of[item.key] = unit.spec.part
-                if item.type is RecordType.NS:
-                    delegations[item.key] = item
-            for result in unit.status.record_sets:
-                results[result.key] = result
+        old_items, new_items = _items_of(removed), _items_of(added)
+        old_results, new_results = _results_of(removed), _results_of(added)
         observed = [unit.spec.part for unit in units if unit.status.observed_generation == unit.meta.generation]
-        sizes = dict(self._sizes)
-        for key in _mentioned_keys(removed) - items.keys():
-            sizes.pop(key, None)
-        return MergedZoneUnit(items, part_of, results, frozenset(observed), delegations, tuple(units), sizes)
+        return MergedZoneUnit(
+            items=_exchange(self.items, old_items, new_items),
+            part_of=_exchange(self.part_of, _parts_of(removed), _parts_of(added)),
+            results=_exchange(self.results, old_results, new_results),
+            observed_parts=frozenset(observed),
+            delegations=_exchange(self.delegations, _delegations_in(old_items), _delegations_in(new_items)),
+            units=tuple(units),
+            listed=self.listed - _count_listed(removed) + _count_listed(added),
+        )
 
     def _differs_at(self, key: ObjectKey, other: MergedZoneUnit) -> bool:
         return other.items.get(key) is not self.items.get(key) or other.results.get(key) is not self.results.get(key)
@@ -91,8 +78,7 @@ class MergedZoneUnit:
     @property
     def has_duplicates(self) -> bool:
         """Whether several parts mention one RecordSet, which happens during a move and after a restore."""
-        listed = sum(len(unit.spec.record_sets) + len(unit.status.record_sets) for unit in self.units)
-        return listed != len(self.items) + len(self.results)
+        return self.listed != len(self.items) + len(self.results)
 
     def with_items(self, changed: Mapping[ObjectKey, UnitRecordSet]) -> MergedZoneUnit:
         """Return a copy with the given items replaced."""
@@ -120,18 +106,49 @@ class MergedZoneUnit:
         return {key for key, part in placed if self.part_of.get(key, part) != part}
 
     def size_bytes(self, item: UnitRecordSet) -> int:
-        """Return the size of an item with its stored result. It is cached, because each edit measures a whole part."""
-        result, measured = self.results.get(item.key), self._sizes.get(item.key)
-        is_cached = measured is not None and measured.item is item and measured.result is result
-        if measured is None or not is_cached:
-            measured = self._sizes[item.key] = _MeasuredItem(item, result, estimate_size_bytes(item, result))
-        return measured.size_bytes
+        """Return the size of an item with its stored result."""
+        return estimate_size_bytes(item, self.results.get(item.key))
 
     def is_deleted(self, key: ObjectKey) -> bool:
         """Return whether the provider has observed the item's deletion request and removed its result."""
         return (
             self.items[key].deletion_requested and key not in self.results and self.part_of[key] in self.observed_parts
         )
+
+
+def _exchange(
+    current: Mapping[ObjectKey, T], old: Mapping[ObjectKey, T], new: Mapping[ObjectKey, T]
+) -> Mapping[ObjectKey, T]:
+    """Return `current` without the entries of `old`, and with those of `new`.
+
+    Most writes change only the spec or only the status of a part, so the other mappings of a large zone are not copied.
+    """
+    if len(old) == len(new) and all(old.get(key) is value for key, value in new.items()):
+        return current
+    exchanged = {**current, **new}
+    for key in old.keys() - new.keys():
+        exchanged.pop(key, None)
+    return exchanged
+
+
+def _items_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, UnitRecordSet]:
+    return {item.key: item for unit in units for item in unit.spec.record_sets}
+
+
+def _parts_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, int]:
+    return {item.key: unit.spec.part for unit in units for item in unit.spec.record_sets}
+
+
+def _results_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, UnitRecordSetStatus]:
+    return {result.key: result for unit in units for result in unit.status.record_sets}
+
+
+def _delegations_in(items: Mapping[ObjectKey, UnitRecordSet]) -> dict[ObjectKey, UnitRecordSet]:
+    return {key: item for key, item in items.items() if item.type is RecordType.NS}
+
+
+def _count_listed(units: Iterable[ZoneUnit]) -> int:
+    return sum(len(unit.spec.record_sets) + len(unit.status.record_sets) for unit in units)
 
 
 def _mentioned_keys(units: Iterable[ZoneUnit]) -> set[ObjectKey]:

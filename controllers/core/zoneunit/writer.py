@@ -387,7 +387,9 @@ def _find_dynamic_changes(inputs: ZoneInputs, composition: Composition) -> dict[
 
 
 def _differs(unit: ZoneUnit | None, spec: ZoneUnitSpec) -> bool:
-    return unit is None or unit.spec != spec or _needs_finalizer(unit.meta)
+    if unit is None or _needs_finalizer(unit.meta):
+        return True
+    return unit.spec is not spec and unit.spec != spec
 
 
 def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:

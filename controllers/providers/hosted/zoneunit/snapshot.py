@@ -5,6 +5,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult
@@ -227,7 +228,9 @@ class SnapshotHistory:
         if self.entries is None:
             self._min_revision = self.revision
         else:
-            self._changed_in.update(dict.fromkeys(changed_keys(self.entries, entries), self.revision))
+            for key in changed_keys(self.entries, entries):
+                self._changed_in.pop(key, None)  # `changed_after` needs the keys in the order of their revisions.
+                self._changed_in[key] = self.revision
         named = frozenset(page_names)
         self._last_referenced.update(dict.fromkeys(self.page_names - named, self.revision - 1))
         published = [*self._revisions.pop(digest, ()), _Revision(self.generation or 0, self.revision)]
@@ -258,7 +261,7 @@ class SnapshotHistory:
         """Return the record sets that changed after a revision, or None if any may have."""
         if revision < self._min_revision:
             return None
-        return [key for key, number in self._changed_in.items() if number > revision]
+        return list(takewhile(lambda key: self._changed_in[key] > revision, reversed(self._changed_in)))
 
     def last_referenced(self, page: str) -> int | None:
         """Return the last revision that referenced a page, or None if unknown."""
