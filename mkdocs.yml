@@ -29,6 +29,7 @@ nav:
 - Tutorials:
   - getting-started.md
   - tutorials/home-lab.md
+  - tutorials/public-and-internal.md
   - tutorials/ingress.md
   - tutorials/move-from-bind.md
 - Concepts:
@@ -58,6 +59,7 @@ nav:
     - guides/external.md
   - Records:
     - guides/endpoints.md
+    - guides/views.md
     - guides/dynamic-updates.md
     - guides/dhcp.md
     - guides/dynamic-address.md

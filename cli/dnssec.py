@@ -23,6 +23,7 @@ from cli.table import TableWriter
 from cli.zone.arguments import ZONE_HELP
 from cli.zone.dnssec_keys import confirm_no_ds, export_keys, mark_keys, start_rollover
 from cli.zone.lifecycle_command import disable_command, enable_command
+from cli.zone.views import server_group_of
 from controllers.api.group import DNSSEC_NAMESPACE, SECRETS, ZONES
 from controllers.providers.hosted.dnssec.bind import SUPPORTED_ALGORITHMS, bind_to_pem
 from controllers.providers.hosted.dnssec.keys import Key, KeyRing, KeyState, Role, ds_record, load_private_key
@@ -182,6 +183,7 @@ def import_command(
         list[Path], typer.Argument(metavar="FILE...", help="K*.key or K*.private files. Both must exist.")
     ],
     key_namespace: KeyNamespaceOption = DNSSEC_NAMESPACE,
+    server_group: Annotated[str, typer.Option(metavar="NAME", help="Server group of the Zone, if it has one.")] = "",
     *,
     flags: ConnectionFlags,
 ) -> None:
@@ -203,7 +205,7 @@ def import_command(
         if not ring.select(Role.ZSK):
             typer.echo("warning: no ZSK was given, so the KSK is imported as a combined signing key", err=True)
             ring = KeyRing((*keys, *(replace(key, role=Role.ZSK, state=KeyState.ACTIVE) for key in ksks)))
-        secret = ObjectKey(key_namespace, secret_name(zone_namespace, domains[0]))
+        secret = ObjectKey(key_namespace, secret_name(zone_namespace, domains[0], server_group))
         manifest = build_secret(secret, ring, entries)
         try:
             await client.create(SECRETS, manifest)
@@ -298,7 +300,9 @@ async def _locate_keys(
         return domain, ObjectKey(key_namespace, secret_name(namespace, domain))
     domain = zone["spec"]["domainName"]
     reported_namespace, _, _ = dnssec_status(zone).get("secret", "").rpartition("/")
-    return domain, ObjectKey(reported_namespace or key_namespace, secret_name(zone["metadata"]["namespace"], domain))
+    return domain, ObjectKey(
+        reported_namespace or key_namespace, secret_name(zone["metadata"]["namespace"], domain, server_group_of(zone))
+    )
 
 
 def _write_new_files(directory: Path, files: Mapping[str, str]) -> list[Path]:

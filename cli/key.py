@@ -130,7 +130,9 @@ def create_command(
     )
 
     async def create(client: Client) -> int:
-        await _create_and_print(client, request, chosen, await _choose_server(client, chosen, address))
+        await _create_and_print(
+            client, request, chosen, await _choose_server(client, chosen, address, request.zone, request.key.namespace)
+        )
         return 0
 
     run_with_client(connection, create)
@@ -159,9 +161,11 @@ def _parse_server(server: str | None, output: KeyFormat | None) -> Address | Non
     return parse_address(server, "--server") if server else None
 
 
-async def _choose_server(client: Client, output: KeyFormat, server: Address | None) -> Address | None:
+async def _choose_server(
+    client: Client, output: KeyFormat, server: Address | None, zone: str, namespace: str
+) -> Address | None:
     if server is None and output.needs_server:
-        server = await find_server(client)
+        server = await find_server(client, zone, namespace)
     check_server(output, server)
     return server
 
@@ -216,7 +220,10 @@ def show_command(
             typer.echo("\n".join(await _describe(client, await read_key(client, key))))
         else:
             credentials = await read_credentials(client, key)
-            typer.echo(format_key(output, credentials, await _choose_server(client, output, address)))
+            zone = str(credentials.main.key.spec.zone_ref.resolve_key(key.namespace))
+            typer.echo(
+                format_key(output, credentials, await _choose_server(client, output, address, zone, key.namespace))
+            )
         return 0
 
     run_with_client(connection, show)

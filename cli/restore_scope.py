@@ -23,6 +23,7 @@ from controllers.api.group import (
     ZONE_UNITS,
     ZONES,
 )
+from controllers.api.include import INCLUDE_MANAGER
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
@@ -35,7 +36,7 @@ _DERIVED: Final = (ZONE_HISTORIES, ZONE_UNITS, HOSTED_ZONES)
 def is_generated(record_set: Object) -> bool:
     """Return whether a RecordSet follows a source or a signed child zone."""
     labels = record_set["metadata"].get("labels", {})
-    return labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER or DNSSEC_LABEL in labels
+    return labels.get(MANAGED_BY_LABEL) in (ENDPOINT_MANAGER, INCLUDE_MANAGER) or DNSSEC_LABEL in labels
 
 
 def find_saved_zone(backup: Objects, text: str) -> ObjectKey:

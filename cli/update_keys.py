@@ -18,11 +18,12 @@ from cli.record.access import Reader
 from cli.record.store import Record, get_zone, list_records, require_writable
 from cli.record.values import REVERSE_SUFFIXES, parse_name
 from cli.zone.manifests import Manifest
+from cli.zone.views import server_group_of
 from controllers.api.group import API_VERSION, GROUP, SECRETS, SERVICES
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.update_key import DYNAMIC_LABEL, UPDATE_KEYS, UpdateKey, parse_update_key, tsig_name
 from kube.client import Client
-from kube.errors import Forbidden, NotFound
+from kube.errors import Forbidden, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hostname import CHALLENGE_LABEL
 from zonemodel.name import APEX, validate_host_name
@@ -229,9 +230,15 @@ async def delete_key(client: Client, name: ObjectKey) -> list[ObjectKey]:
     return [each.key for each in keys]
 
 
-async def find_server(client: Client) -> Address:
-    """Return the DNS address of `dns-api up`, or the cluster IP of the chart's gateway. Raises CommandError."""
-    if address := await find_up_address(client):
+async def find_server(client: Client, zone: str = "", namespace: str = "") -> Address:
+    """Return the DNS address of `dns-api up`, or the cluster IP of the chart's gateway. Raises CommandError.
+
+    `zone`, as written on a command line in `namespace`, selects the server group.
+    """
+    group = ""
+    with suppress(CommandError, KubeError):  # A key can be made for a Zone that is missing or unreadable.
+        group = server_group_of(await get_zone(client, zone, namespace)) if zone else ""
+    if address := await find_up_address(client, group):
         return address
     with suppress(Forbidden):
         for found in (await client.list(SERVICES, label_selector="app.kubernetes.io/component=update-gateway")).items:

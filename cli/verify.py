@@ -20,6 +20,7 @@ from cli.zone.arguments import ZONE_HELP
 from controllers.api.condition import ConditionResult
 from controllers.api.group import ENDPOINT_SLICES, ZONE_CLASSES, ZONES
 from controllers.api.record_set import RecordSet, parse_record_set
+from controllers.api.server_group import group_of_zone
 from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.core.zoneunit.inputs import class_key_of
@@ -44,6 +45,7 @@ from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
 from kube.text import format_list, pluralize
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordBodies, RecordType
@@ -56,11 +58,10 @@ SystemNamespaceOption = Annotated[
 ]
 
 
-async def list_ready_servers(client: Client, namespace: str) -> tuple[Server, ...]:
-    """Return the ready name servers from their Service's EndpointSlices. Raises KubeError."""
-    slices = await client.list(
-        ENDPOINT_SLICES, namespace=namespace, label_selector=await installed_name(client, SERVER_SELECTOR)
-    )
+async def list_ready_servers(client: Client, namespace: str, group: str = DEFAULT_SERVER_GROUP) -> tuple[Server, ...]:
+    """Return a group's ready name servers from their Service's EndpointSlices. Raises KubeError."""
+    service = group_service(await installed_name(client, SERVER_SERVICE), group)
+    slices = await client.list(ENDPOINT_SLICES, namespace=namespace, label_selector=f"{SERVICE_LABEL}={service}")
     return live_endpoints(parse_server_slice(item) for item in slices.items)
 
 
@@ -324,17 +325,17 @@ async def build_probe_plan(
     return ProbePlan(
         Fqdn(zone.spec.domain_name),
         tuple(ProbeRecord(claim.spec.name, claim.spec.type.code) for claim in claims),
-        servers=await _list_cluster_servers(client, request.system_namespace) if use_cluster_servers else (),
+        servers=await _list_cluster_servers(client, request.system_namespace, zone) if use_cluster_servers else (),
         name_servers=name_servers,
         resolvers=resolvers,
         timeout_s=request.timeout_s,
     )
 
 
-async def _list_cluster_servers(client: Client, namespace: str) -> tuple[Server, ...]:
+async def _list_cluster_servers(client: Client, namespace: str, zone: Zone) -> tuple[Server, ...]:
     """Return the cluster's name servers. If access is denied, return none so that the delegation is used."""
     try:
-        return await list_ready_servers(client, namespace)
+        return await list_ready_servers(client, namespace, group_of_zone(zone))
     except Forbidden:
         return ()
 

@@ -182,6 +182,7 @@ class Manager:
             count_withdrawals=lambda zone: len(withdrawals.for_zone(zone)),
             evaluate_grant=evaluate_grants,
             is_denied=core.directory.is_denied,
+            record_sets_of=partial(core.record_sets.by_index, ZONE_INDEX),
             recorder=self._recorder,
         )
         return list(attach_apps(config, context))

@@ -43,6 +43,10 @@ providers:
       namespace: dns-api-keys
       # Create that namespace. Uninstalling the chart does not delete it.
       createNamespace: true
+    # Additional groups of name servers by name, such as {internal: {replicas: 1}}. A ZoneClass selects one with `serverGroup`.
+    # Each has its own Deployment and Service, and takes the settings of `server`. It inherits all but service, hostPort,
+    # hostNetwork, tls.enabled, tsigSecretName and extraArgs.
+    serverGroups: {}
     server:
       # Serve only the zones in this namespace. If empty, serve all namespaces.
       watchNamespace: ""

@@ -30,12 +30,13 @@ async def installed_name(client: Client, default: str) -> str:
     return default
 
 
-async def find_up_address(client: Client) -> tuple[str, int] | None:
-    """Return the DNS address of `dns-api up`, or None in a cluster."""
+async def find_up_address(client: Client, group: str = "") -> tuple[str, int] | None:
+    """Return the DNS address of a server group of `dns-api up`, or None in a cluster."""
+    server = f"dns-api-up-{group}" if group else "dns-api-up"
     with suppress(Forbidden):
         for found in (await client.list(ENDPOINT_SLICES, namespace="dns-api-system")).items:
             for endpoint in found.get("endpoints") or ():
-                if endpoint.get("targetRef", {}).get("name") == "dns-api-up":
+                if endpoint.get("targetRef", {}).get("name") == server:
                     host = endpoint["addresses"][0]
                     return "127.0.0.1" if ip_address(host).is_unspecified else host, found["ports"][0]["port"]
     return None

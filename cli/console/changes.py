@@ -71,6 +71,7 @@ from controllers.providers.shared.source_zone import SkipReason
 from kube.errors import AlreadyExists, BadRequest, Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey
 from kube.text import pluralize
+from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import APEX, Fqdn, OwnerName
 from zonemodel.records import BODY_FIELDS, CORE_TYPES, RecordType
 from zonemodel.records.address import format_address
@@ -132,27 +133,40 @@ async def create_zone(request: Request) -> Page | Redirect:
 
 async def _create_zones(request: Request, domains: Sequence[str], namespace: str) -> Redirect:
     client = request.cluster.client
-    existing = {each["spec"]["domainName"] for each in await Reader(client, namespace).list_visible(ZONES)}
-    if existing.issuperset(domains):
+    zones = await Reader(client, namespace).list_visible(ZONES)
+    requests = [_zone_request(request, Fqdn(each), namespace) for each in domains]
+    missing = [wanted for wanted in requests if not any(_stands_in_for(zone, wanted) for zone in zones)]
+    if not missing:
         raise InputError("zone", f"a Zone for {domains[0]} already exists; open it from the list of zones")
-    created = [await _create_zone(request, Fqdn(each), namespace) for each in domains if each not in existing]
+    created = [await lifecycle.create_zone(client, await lifecycle.build_zone(client, each)) for each in missing]
     await wait_for(client, ZONES, created, is_served, WAIT_S)
     if len(domains) > 1:
         return Redirect("/", f"Created {pluralize(len(created), 'reverse zone')}.")
     return Redirect(zone_path(created[0]), f"Created {domains[0]}.")
 
 
-async def _create_zone(request: Request, domain: Fqdn, namespace: str) -> Manifest:
-    wanted = lifecycle.ZoneRequest(
+def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.ZoneRequest:
+    group = request.field("group")
+    if group and request.field("class"):
+        raise InputError("group", "the ZoneClass determines the server group; leave one of them empty")
+    if group and (error := validate_server_group(group)):
+        raise InputError("group", f"the server group {error}")
+    return lifecycle.ZoneRequest(
         domain,
         namespace,
+        name=request.field("name") or None,
         zone_class=request.field("class") or None,
         provider=lifecycle.parse_provider(request.field("provider")),
         name_servers=request.field("servers").split(),
         dnssec="dnssec" in request.form,
+        server_group=group,
     )
-    client = request.cluster.client
-    return await lifecycle.create_zone(client, await lifecycle.build_zone(client, wanted))
+
+
+def _stands_in_for(zone: Manifest, wanted: lifecycle.ZoneRequest) -> bool:
+    """Return whether a Zone is the requested one, or holds its domain in another namespace."""
+    is_held = zone["spec"]["domainName"] == wanted.domain and zone["metadata"]["namespace"] != wanted.namespace
+    return is_held or lifecycle.is_requested_zone(zone, wanted)
 
 
 async def _read_selected(request: Request, records: Sequence[Record]) -> Record | None:

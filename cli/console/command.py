@@ -14,7 +14,7 @@ import orjson
 import typer
 
 from cli.api.connection import ContextOption, KubeconfigOption, connect, print_error, run_with_client
-from cli.console import changes, dnssec, keys, pages, settings
+from cli.console import changes, dnssec, keys, pages, settings, views
 from cli.console.cluster import Cluster
 from cli.console.server import LIMITS, Console, View
 from cli.run.logs import LogFormat, LogLevel, configure_logging
@@ -47,6 +47,7 @@ VIEWS: Final[dict[str, View]] = {
     f"{_ZONE}/rollback": changes.rollback,
     f"{_ZONE}/selection": changes.edit_selection,
     f"{_ZONE}/settings": settings.settings,
+    f"{_ZONE}/sources": views.sources,
     f"{_ZONE}/undelete": settings.undelete,
     f"{_ZONE}/withdrawals": changes.withdrawals,
 }

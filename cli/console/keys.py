@@ -56,7 +56,7 @@ async def _create(request: Request, zone: Manifest) -> Page:
     )
     server = None
     with suppress(CommandError):
-        server = await find_server(client)
+        server = await find_server(client, str(ObjectKey.parse(zone)))
     if output.needs_server and server is None:
         raise InputError("client", "the address for updates is unknown; select nsupdate, and enter it in your client")
     try:

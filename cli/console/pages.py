@@ -15,11 +15,12 @@ from aiohttp import web
 from cli.api.connection import CommandError
 from cli.console.cluster import Cluster, find_problems, zone_path
 from cli.console.server import Page, Redirect, Request
+from cli.console.source_trace import trace_sources
 from cli.doctor.command import build_checks, run_check
 from cli.doctor.finding import CheckResult
 from cli.record.access import is_partial
 from cli.record.apex import ApexRecord, read_apex_records
-from cli.record.store import Record, get_zone, infer_zone, relative_name
+from cli.record.store import Record, get_zone, infer_zones, relative_name
 from cli.record.values import InputError, parse_name
 from cli.verify import VerifyRequest, build_probe_plan, compare, desired_record_set, has_body, is_rejected
 from cli.zone.command import gather, missing_settings
@@ -38,7 +39,7 @@ from controllers.providers.external.comparison import format_answer
 from controllers.providers.external.config import ExternalConfig
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
-from zonemodel.name import Fqdn, NameTree, OwnerName
+from zonemodel.name import Fqdn, NameTree, OwnerName, owner_fqdn
 from zonemodel.records import RecordType
 
 PAGE_SIZE: Final = 50
@@ -116,10 +117,18 @@ async def trace(request: Request) -> Page:
     if not text:
         return Page("trace")
     try:
-        zone = await infer_zone(cluster.client, text, cluster.namespace)
-        name = relative_name(text, zone)
+        found = await infer_zones(cluster.client, text, cluster.namespace)
+        name = relative_name(text, found[0])
     except InputError as error:
         return Page("trace", 422, errors={"name": str(error).partition(";")[0]})
+    traces = await asyncio.gather(*(_trace_zone(cluster, zone, name, text) for zone in found))
+    decisions = await trace_sources(cluster, owner_fqdn(name, found[0]["spec"]["domainName"]))
+    problems = [problem for each in traces for problem in find_problems(each["zone"], each["records"])]
+    return Page("trace", traces=traces, decisions=decisions, problems=problems)
+
+
+async def _trace_zone(cluster: Cluster, zone: Manifest, name: OwnerName, text: str) -> dict[str, Any]:
+    """Return a name's records in one Zone, and the answers of that Zone's servers."""
     name, matches = _find_answering_records(await cluster.records(zone), name)
     types = sorted({each.type for each in matches})
     if not types:  # Show what the servers say about a name that has no records.
@@ -133,8 +142,7 @@ async def trace(request: Request) -> Page:
         for kind in types
         for server, answer in probed.answers_for(build_question(name, kind.code, domain, probed.label))
     ]
-    problems = find_problems(zone, matches)
-    return Page("trace", zone=zone, records=matches, answers=answers, warnings=probed.errors, problems=problems)
+    return {"zone": zone, "records": matches, "answers": answers, "warnings": probed.errors}
 
 
 def _find_answering_records(records: Sequence[Record], name: OwnerName) -> tuple[OwnerName, list[Record]]:

@@ -20,6 +20,7 @@ from cli.doctor.finding import CheckResult, Finding, failed, from_api_error, ok,
 from cli.doctor.memory import scan
 from cli.record.access import Reader
 from cli.verify import SERVER_SERVICE, list_ready_servers
+from cli.zone.views import server_group_of
 from controllers.api.group import RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.probe.address import Address
 from controllers.probe.answer import Question
@@ -30,11 +31,12 @@ from controllers.providers.hosted.served.validate import ExpectedZone, find_prob
 from controllers.registry import REGISTRATIONS
 from kube.client import Client
 from kube.errors import KubeError, ResourceNotServed
-from kube.objects import ResourceRef
+from kube.objects import ObjectKey, ResourceRef
 from kube.ratelimit import map_concurrently
 from kube.text import pluralize
 from kube.timestamp import utc_now
 from zonemodel.hosted_zone import GROUP as HOSTED
+from zonemodel.hosted_zone import group_service
 from zonemodel.name import ancestors
 
 TIMEOUT_S: Final = 3.0
@@ -75,17 +77,27 @@ async def _check_kind(reader: Reader, ref: ResourceRef) -> AsyncIterator[Finding
 
 
 async def check_servers(client: Client, namespace: str) -> AsyncIterator[Finding]:
-    """Check that every ready name server answers for every Programmed hosted Zone."""
-    zones = scan(Reader(client, ""), ZONES)
-    expected = [_expected_zone(each) async for each in zones if _is_programmed_hosted_zone(each)]
-    domains = [each.domain for each in expected]
-    if not domains:
+    """Check that every ready name server answers for every Programmed hosted Zone of its group."""
+    by_group: dict[str, list[ExpectedZone]] = {}
+    async for zone in scan(Reader(client, ""), ZONES):
+        if _is_programmed_hosted_zone(zone):
+            by_group.setdefault(server_group_of(zone), []).append(_expected_zone(zone))
+    if not by_group:
         yield skipped("servers", namespace, "no hosted Zone is Programmed", "")
-        return
-    servers = await list_ready_servers(client, namespace)
+    for group, expected in sorted(by_group.items()):
+        async for finding in _check_group(client, namespace, group, expected):
+            yield finding
+
+
+async def _check_group(
+    client: Client, namespace: str, group: str, expected: Sequence[ExpectedZone]
+) -> AsyncIterator[Finding]:
+    domains = [each.domain for each in expected]
+    servers = await list_ready_servers(client, namespace, group)
     if not servers:
-        remedy = f"check the name server pods: kubectl -n {namespace} get pods,endpointslices -l app.kubernetes.io/component=server"
-        service = await installed_name(client, SERVER_SERVICE)
+        selector = f"app.kubernetes.io/component={group_service('server', group)}"
+        remedy = f"check the name server pods: kubectl -n {namespace} get pods,endpointslices -l {selector}"
+        service = group_service(await installed_name(client, SERVER_SERVICE), group)
         yield failed("servers", f"{namespace}/{service}", "no name server is ready", remedy)
     dns_client = NetworkDnsClient()
     for server in servers:
@@ -120,24 +132,26 @@ async def _validate_signed_zones(
 async def check_dnssec(reader: Reader) -> AsyncIterator[Finding]:
     """Check the keys, signatures and DS records of signed Zones, and the delegations of their hosted children."""
     zones = [each async for each in scan(reader, ZONES)]
-    hosted = {each["spec"]["domainName"]: each for each in zones if _is_programmed_hosted_zone(each)}
+    hosted = {
+        (server_group_of(each), each["spec"]["domainName"]): each for each in zones if _is_programmed_hosted_zone(each)
+    }
     cuts = None
     for zone in filter(dnssec_status, zones):
         yield evaluate_dnssec(_name(zone), dnssec_status(zone), utc_now())
-    for domain, zone in hosted.items():
-        parent = next((name for name in ancestors(domain) if name in hosted), None)
-        if parent is None or not dnssec_status(hosted[parent]):
+    for (group, domain), zone in hosted.items():
+        parent = next((name for name in ancestors(domain) if (group, name) in hosted), None)
+        if parent is None or not dnssec_status(hosted[group, parent]):
             continue
         if cuts is None:
             cuts = {
-                (unit["spec"]["zone"]["domainName"], item["name"])
+                (unit["spec"]["zone"]["ref"]["namespace"], unit["spec"]["zone"]["ref"]["name"], item["name"])
                 async for unit in scan(reader, ZONE_UNITS, page_items=2)  # A ZoneUnit can have over a megabyte.
                 for item in unit["spec"].get("recordSets", ())
                 if item["type"] == "NS"
             }
         name = domain.removesuffix(f".{parent}")
-        if cuts.isdisjoint((parent, each) for each in (name, *ancestors(name))):
-            remedy = f"create an NS RecordSet for {name} in Zone {_name(hosted[parent])}"
+        if cuts.isdisjoint((*ObjectKey.parse(hosted[group, parent]), each) for each in (name, *ancestors(name))):
+            remedy = f"create an NS RecordSet for {name} in Zone {_name(hosted[group, parent])}"
             yield failed("dnssec", _name(zone), f"the signed zone {parent} does not delegate it", remedy)
 
 

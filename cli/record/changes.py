@@ -16,12 +16,13 @@ from cli.objects.apply import FIELD_MANAGER as APPLY_MANAGER
 from cli.record.access import Reader, is_partial
 from cli.record.glue import Glue
 from cli.record.rejection import explain_rejection
-from cli.record.store import Record, require_writable, summarize_status
+from cli.record.store import Record, is_included, require_writable, summarize_status
 from cli.record.values import InputError, parse_value
 from cli.zone.builder import build_record_set
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.condition import Reason
 from controllers.api.group import RECORD_SETS
+from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import parse_record_set
 from controllers.api.zone_history import DELETED_BY_ANNOTATION
@@ -113,7 +114,11 @@ class ZoneEditor:
         self._domain, self._glue = zone["spec"]["domainName"], glue or {}
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
+        # A new RecordSet overrides an included one, so those are not in the way.
+        self._included = {(each.name, each.type): each for each in records if is_included(each.manifest)}
         for each in sorted(records, key=lambda each: is_rejected(each.manifest)):
+            if is_included(each.manifest):
+                continue
             if each.status != "Deleting" and (each.key.namespace == namespace or not is_rejected(each.manifest)):
                 self._by_name.setdefault(each.name, []).append(each)
 
@@ -127,8 +132,8 @@ class ZoneEditor:
         return record.key.namespace == self._namespace and record.owner is None
 
     def find_served(self, name: str, kind: RecordType) -> Record | None:
-        """Return the RecordSet, or else the name server addresses from the ZoneClass."""
-        return self.find(name, kind) or self._glue.get((name, kind))
+        """Return the RecordSet, or else the name server addresses from the ZoneClass or the included records."""
+        return self.find(name, kind) or self._glue.get((name, kind)) or self._included.get((name, kind))
 
     def find(self, name: str, kind: RecordType) -> Record | None:
         return next((each for each in self._by_name.get(name, ()) if each.type is kind), None)
@@ -404,9 +409,26 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
     for each in checked:
         metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})
         claims[each.record.key] = parse_record_set({**each.record.manifest, "metadata": metadata})
+    for copy in _overridden_copies(objects[RECORD_SETS], [each.new for each in checked if each.new]):
+        claims[ObjectKey.parse(copy)] = parse_record_set(
+            {**copy, "metadata": copy["metadata"] | {"deletionTimestamp": now}}
+        )
     named = [each.new.key for each in checked if each.new]
     plan = make_plan(before, replace(before, record_sets=claims), named)
     return PlanReport(reject_name_server_redirects(plan, before), (), (), ())
+
+
+def _overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -> list[Manifest]:
+    """Return the copies of included records that the manager deletes once the `new` records exist."""
+    types: dict[object, list[RecordType]] = {}
+    for each in new:
+        types.setdefault((zone_ref_key(each.manifest), each.name), []).append(each.type)
+    return [
+        copy
+        for copy in filter(is_included, record_sets)
+        for own in types.get((zone_ref_key(copy), copy["spec"]["name"]), ())
+        if overrides(own, RecordType(copy["spec"]["type"]))
+    ]
 
 
 async def apply_changes(
@@ -468,7 +490,10 @@ def is_served(obj: Manifest | None) -> WaitState:
     if obj is None:
         return WaitState(False, "it was deleted", terminal=True)
     status = summarize_status(obj)
-    return WaitState(status == "Programmed", next(iter(pending_reasons(obj)), status), is_rejected(obj))
+    reason = next(iter(pending_reasons(obj)), status)
+    # An override is in conflict until the manager has deleted the included record's copy.
+    is_overriding = status == Reason.RECORD_SET_CONFLICT and f"/{COPY_PREFIX}" in reason
+    return WaitState(status == "Programmed", reason, is_rejected(obj) and not is_overriding)
 
 
 async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s: float) -> list[str]:

@@ -31,7 +31,16 @@ from cli.record.changes import (
 from cli.record.glue import read_glue
 from cli.record.occlusion import ZoneAfterChanges
 from cli.record.retention import find_retention_warnings
-from cli.record.store import Record, get_zone, guard_message, infer_zone, list_records, record_namespace, relative_name
+from cli.record.store import (
+    Record,
+    get_zone,
+    guard_message,
+    infer_zone,
+    infer_zones,
+    list_records,
+    record_namespace,
+    relative_name,
+)
 from cli.record.values import ALIAS, InputError, alias_target, is_alias, parse_ttl, parse_type
 from cli.table import TableWriter
 from cli.zone.manifests import Manifest, ManifestFormat, dump_manifests, zone_ref_key
@@ -326,7 +335,7 @@ def _edit(record: RecordArguments, edit: _Edit, flags: WriteFlags) -> None:
 
     async def run(client: Client) -> int:
         if record.zone:
-            zone = await get_zone(client, record.zone, own, partial=True)
+            zone = await get_zone(client, record.zone, own, partial=True, strict=True)
         else:
             zone = await infer_zone(client, record.name, own, RecordType.parse(record.kind.upper()))
         changes, result = await write(client, zone, MAX_ATTEMPTS)
@@ -411,7 +420,7 @@ def list_command(
         for each in filter(is_partial, zones):
             typer.echo(f"warning: you cannot see other teams' records in {each['spec']['domainName']}", err=True)
         if_empty = "no records found; see `dns-api record add --help`"
-        flags.print_list([each.manifest for each in records], list(_record_rows(records, apex)), if_empty)
+        flags.print_list([each.manifest for each in records], list(_record_rows(records, apex, zones)), if_empty)
         return 0
 
     run_with_client(connection, show)
@@ -431,10 +440,10 @@ async def _select_scope(
     if not name:
         return await Reader(client, namespace).list_zones(), APEX
     try:
-        return [await get_zone(client, name, namespace, partial=True)], APEX
-    except InputError:  # It is a name inside a zone.
-        found = await infer_zone(client, name, namespace)
-        return [found], relative_name(name, found)
+        return [await get_zone(client, name, namespace, partial=True, strict=True)], APEX
+    except InputError:  # It is a name inside a zone, or the domain of several Zones.
+        zones = await infer_zones(client, name, namespace)
+        return zones, relative_name(name, zones[0])
 
 
 async def _list_apex_records(client: Client, zones: Sequence[Manifest], records: Sequence[Record]) -> list[ApexRecord]:
@@ -448,8 +457,12 @@ async def _list_apex_records(client: Client, zones: Sequence[Manifest], records:
     return [each for found in await map_concurrently(read, zones, MAX_CONCURRENT_READS) for each in found]
 
 
-def _record_rows(records: Sequence[Record], apex: Sequence[ApexRecord]) -> Iterator[tuple[str, ...]]:
-    yield "NAME", "TYPE", "TTL", "STATUS", "MANAGED BY", "VALUE"
+def _record_rows(
+    records: Sequence[Record], apex: Sequence[ApexRecord], zones: Sequence[Manifest]
+) -> Iterator[tuple[str, ...]]:
+    """Yield the table. It names each record's Zone if a domain has several."""
+    has_views = len({each["spec"]["domainName"] for each in zones}) < len(zones)
+    yield "NAME", "TYPE", *(["ZONE"] if has_views else []), "TTL", "STATUS", "MANAGED BY", "VALUE"
     rows: list[Record | ApexRecord] = [*apex, *records]
     for record in sorted(rows, key=lambda each: each.fqdn.split(".")[::-1]):  # The sort keeps SOA and NS first.
         if isinstance(record, ApexRecord):
@@ -458,5 +471,14 @@ def _record_rows(records: Sequence[Record], apex: Sequence[ApexRecord]) -> Itera
             manager, values = record.owner.name if record.owner else "-", record.values or (f"alias {record.alias}",)
             if record.comment:
                 values = (f"{values[0]}  ; {escape_line(record.comment)}", *values[1:])
+        _, zone = ObjectKey.parse(record.zone) if isinstance(record, ApexRecord) else zone_ref_key(record.manifest)
         for value in values:
-            yield record.fqdn, record.type, str(record.ttl or "-"), record.status, manager, value
+            yield (
+                record.fqdn,
+                record.type,
+                *([zone] if has_views else []),
+                str(record.ttl or "-"),
+                record.status,
+                manager,
+                value,
+            )

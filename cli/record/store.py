@@ -24,6 +24,7 @@ from controllers.api.endpoint import (
     OWNER_NAMESPACE_LABEL,
 )
 from controllers.api.group import CONFIRM_CHANGE, DESCRIPTION, DNSSEC_LABEL, ZONES
+from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.api.managed_by import find_tool
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Secondary, describe_read_only
@@ -51,6 +52,18 @@ class Owner:
             raise CommandError(f"{subject} is managed by {self.name}; {self.hint}{override}")
 
 
+def is_included(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is the copy of a record in the Zone that its own Zone includes."""
+    return bool((obj["metadata"].get("labels") or {}).get(MANAGED_BY_LABEL) == INCLUDE_MANAGER)
+
+
+def describe_source(endpoint: Manifest) -> str:
+    """Name the object that an EndpointRecordSet was generated for, or else the EndpointRecordSet."""
+    kind = endpoint["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
+    source = endpoint["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}")
+    return f"{kind.capitalize()} {source}" if source else f"EndpointRecordSet {ObjectKey.parse(endpoint)}"
+
+
 def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None = None) -> Owner | None:
     """Return None for an object that is edited by hand. `sources` names the source of each EndpointRecordSet."""
     metadata = obj["metadata"]
@@ -60,6 +73,9 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
     if labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER:
         key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
         return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
+    if is_included(obj):
+        source = f"{metadata['namespace']}/{escape_line(annotations.get(INCLUDED_FROM_ANNOTATION, ''))}"
+        return Owner(f"Zone {source}", "change it in that Zone, or override it by setting a record in this one", True)
     if DNSSEC_LABEL in labels:
         return Owner("DNSSEC signing", "change the child zone instead", True)
     for each in metadata.get("ownerReferences") or ():
@@ -185,17 +201,18 @@ async def list_records(
     if any(OWNER_NAME_LABEL in each["metadata"].get("labels", {}) for each in members):
         with suppress(Forbidden, ResourceNotServed):
             for each in await Reader(client, namespace).list_visible(ENDPOINT_RECORD_SETS):
-                kind = each["metadata"].get("labels", {}).get(MANAGED_BY_LABEL, "").removeprefix("dns-api-")
-                if source := each["metadata"].get("annotations", {}).get(f"{kind}.{ENDPOINT_GROUP}/{kind}"):
-                    sources[ObjectKey.parse(each)] = f"{kind.capitalize()} {source}"
+                sources[ObjectKey.parse(each)] = describe_source(each)
     records = [Record(each, domains[ObjectKey(*zone_ref_key(each))], find_owner(each, sources)) for each in members]
     return sorted(records, key=lambda each: (each.fqdn.split(".")[::-1], each.type))
 
 
-async def get_zone(client: Client, text: str, namespace: str, *, partial: bool = False) -> Manifest:
+async def get_zone(
+    client: Client, text: str, namespace: str, *, partial: bool = False, strict: bool = False
+) -> Manifest:
     """Find a Zone by name, NAMESPACE/NAME, domain or network, preferring `namespace`. Raises CommandError.
 
-    With `partial`, the user does not need permission to read it.
+    With `partial`, the user does not need permission to read it. With `strict`, a Zone's name is not enough if
+    it is also the domain of another Zone.
     """
     scope, slash, name = text.partition("/")
     qualified = bool(slash) and not (scope.isdigit() or name.isdigit())  # Networks and RFC 2317 names have a slash too.
@@ -208,7 +225,8 @@ async def get_zone(client: Client, text: str, namespace: str, *, partial: bool =
         except Forbidden:
             text = parse_name(name)
             zones = [await reader.read_zone(ObjectKey(scope, text))]
-    matches = [each for each in zones if ObjectKey.parse(each) == (scope if qualified else namespace, text)] or [
+    named = [each for each in zones if ObjectKey.parse(each) == (scope if qualified else namespace, text)]
+    matches = (named if qualified or not strict else []) or [
         each for each in zones if each["metadata"]["name"] == text or each["spec"]["domainName"] == parse_domain(text)
     ]
     if not matches:
@@ -227,7 +245,12 @@ async def _access_hint(client: Client) -> str:
 
 
 async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> Manifest:
-    """Find the Zone with the longest domain that contains a name or address. Raises InputError."""
+    """Find the only Zone with the longest domain that contains a name or address. Raises InputError."""
+    return _choose(await infer_zones(client, text, namespace, kind), namespace)
+
+
+async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[Manifest]:
+    """Find the Zones with the longest domain that contains a name or address, preferring `namespace`."""
     name, zones = parse_name(text), await Reader(client, namespace).list_zones()
     # An address has its PTR record in an RFC 2317 zone, but the CNAME that leads there belongs in the parent.
     classless = [each for each in zones if kind != "CNAME" and classless_name(text, each["spec"]["domainName"])]
@@ -239,7 +262,8 @@ async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType
         argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
         hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
         raise InputError("name", f"no Zone contains {name}; {hint}{await _access_hint(client)}")
-    return _choose([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
+    zones = [each for each in zones if each["spec"]["domainName"] == max(domains, key=len)]
+    return [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
 
 
 def _is_refused(zone: Manifest) -> bool:

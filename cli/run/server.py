@@ -440,7 +440,7 @@ def server_command(
         config = _join_group(config, server_group)
     if update_gateway is not None:
         address = Address(*parse_address(update_gateway, "--update-gateway"))
-        config = replace(config, update_gateway=partial(exchange, address))
+        config = replace(config, update_gateway=partial(exchange, address, group=config.group))
     if advertise is not None:
         if not config.register:
             raise typer.BadParameter("requires --kubeconfig and --register", param_hint="--advertise")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 from dataclasses import fields, replace
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Annotated, Final, get_type_hints
 
@@ -20,12 +21,13 @@ from cli.run.manager_options import (
     with_up_options,
 )
 from cli.run.process import flatten_exceptions, tune_gc
-from cli.run.server import ServerOptions, parse_addresses
+from cli.run.server import ServerOptions, parse_addresses, parse_server_group
 from controllers.apps.registry import AppsConfig
 from controllers.apps.update.dyndns_server import DyndnsListenError
 from controllers.providers.shared.health.monitor import HealthConfig
 from controllers.registry import REGISTRATIONS
 from kube.errors import KubeError
+from server.config import Address
 from server.listening.sockets import ListenError as DnsListenError
 from server.process import STARTUP_ERRORS, raise_open_file_limit
 from standalone.apiserver.server import ListenError as ApiListenError
@@ -42,7 +44,9 @@ EXPECTED_ERRORS = (*STARTUP_ERRORS, DataDirError, ApiListenError, DyndnsListenEr
 _COMMON, _CONSOLE, _PROVIDERS, _SOURCES = "Common options", "Web console", "Providers", "Records from sources"
 _DYNDNS: Final = "Address updates from routers"
 _OTHER: Final = "Other options"
-_COMMON_OPTIONS: Final = frozenset({"dns", "data_dir", "manifests", "prune", "demo", "api", "log_level", "help"})
+_COMMON_OPTIONS: Final = frozenset(
+    {"dns", "server_group", "data_dir", "manifests", "prune", "demo", "api", "log_level", "help"}
+)
 _SERVER_SECTIONS: Final = {
     "transfers": "Zone transfers",
     "listeners": "Name server listeners",
@@ -107,6 +111,13 @@ def up_command(
             help="DNS listen address, like --listen. Repeatable. Default: 127.0.0.1:5353.", metavar="[HOST]:PORT"
         ),
     ] = None,
+    server_group: Annotated[
+        list[str] | None,
+        typer.Option(
+            help="Serve the zones of a server group on this address, apart from all others. Repeatable.",
+            metavar="NAME=[HOST]:PORT",
+        ),
+    ] = None,
     api: Annotated[
         str, typer.Option(help="API listen address. Always uses TLS and a token.", metavar="HOST:PORT")
     ] = "127.0.0.1:6443",
@@ -150,6 +161,7 @@ def up_command(
         console_certificate=_check_certificate(console_certificate, console_key),
         server=server,
         dyndns=dyndns_options.build_config(),
+        server_groups=_parse_server_groups(server_group or [], server.listen),
         demo=demo,
         prune=prune,
         providers=providers(SYSTEM_NAMESPACE),
@@ -184,11 +196,38 @@ def _check_certificate(chain: Path | None, key: Path | None) -> ConsoleCertifica
     return certificate
 
 
+def _parse_server_groups(texts: list[str], default: tuple[Address, ...]) -> dict[str, tuple[Address, ...]]:
+    """Return the listen addresses of each group. Raises typer.BadParameter."""
+    groups: dict[str, tuple[Address, ...]] = {}
+    for text in texts:
+        name, equals, listen = text.partition("=")
+        if not equals:
+            raise typer.BadParameter(f"must be NAME=[HOST]:PORT, got {text!r}", param_hint="--server-group")
+        addresses = parse_addresses([listen], "--server-group")
+        # Sockets can share a port, and the kernel would then spread the queries over both groups.
+        taken = {*default, *(address for each in groups.values() for address in each)}
+        if any(_overlap(address, other) for address in addresses for other in taken):
+            raise typer.BadParameter(
+                f"{listen} overlaps another DNS address; each group needs its own", param_hint="--server-group"
+            )
+        groups[name] = (*groups.get(parse_server_group(name), ()), *addresses)
+    return groups
+
+
+def _overlap(one: Address, other: Address) -> bool:
+    """Return whether two listen addresses can receive the same query. Port 0 picks a free port."""
+    if not one.port or one.port != other.port:
+        return False
+    hosts = ip_address(one.host), ip_address(other.host)
+    has_wildcard = any(each.is_unspecified for each in hosts)
+    return hosts[0] == hosts[1] or (has_wildcard and hosts[0].version == hosts[1].version)
+
+
 def _format_error(error: Exception) -> str:
     """Format an expected error, or return an empty string for an unexpected one."""
     match error:
         case DnsListenError():
-            return f"{error}; check --dns, --listen, --tls-listen and --http"
+            return f"{error}; check --dns, --listen, --server-group, --tls-listen and --http"
         case KubeError():
             return f"cannot install the built-in resources: {error.message}"
         case TimeoutError():

@@ -27,6 +27,7 @@ from cli.zone.lifecycle_command import create_command, delete_command, list_comm
 from cli.zone.manifests import Manifest, ManifestError, load_manifests
 from cli.zone.secondary_command import convert_command
 from cli.zone.settings_command import set_command, show_command
+from cli.zone.views_command import include_command, sources_command
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
@@ -122,6 +123,8 @@ def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
         ("list", list_command),
         ("show", show_command),
         ("set", set_command),
+        ("sources", sources_command),
+        ("include", include_command),
         ("confirm", confirm_command),
         ("convert", convert_command),
         ("delete", delete_command),

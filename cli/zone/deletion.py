@@ -9,7 +9,7 @@ from cli.api.conditions import DeletionGoal
 from cli.backup import dnssec_status
 from cli.record.changes import Change, apply_changes, wait_for
 from cli.record.retention import find_retention_warnings
-from cli.record.store import Owner, Record, find_owner
+from cli.record.store import Owner, Record, find_owner, is_included
 from cli.zone.lifecycle import delete_dedicated_class
 from cli.zone.manifests import Manifest
 from cli.zone.undelete import annotate_zone
@@ -25,13 +25,18 @@ class Deletion:
     warnings: Sequence[str] = ()
 
     @property
+    def own_records(self) -> list[Record]:
+        """The records without the included ones, whose copies the manager deletes."""
+        return [each for each in self.records if not is_included(each.manifest)]
+
+    @property
     def subject(self) -> str:
         return f"zone {self.zone['spec']['domainName']}"
 
     @property
     def owners(self) -> list[tuple[str, Owner]]:
         """What manages the Zone or its records, each with the name of the managed object."""
-        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in self.records)]
+        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in self.own_records)]
         return [(label, owner) for label, owner in found if owner]
 
 
@@ -46,7 +51,7 @@ async def plan_deletion(client: Client, zone: Manifest, records: Sequence[Record
 
 async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> None:
     """Raise CommandError or KubeError unless everything can be deleted, so that a deletion does not stop halfway."""
-    zone, records = deletion.zone, deletion.records
+    zone, records = deletion.zone, deletion.own_records
     for label, owner in deletion.owners:
         owner.require_editable(label, force)
     await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
@@ -60,7 +65,7 @@ async def delete_zone(client: Client, deletion: Deletion) -> None:
     await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), uid=zone["metadata"]["uid"])
     if deletion.records:  # The user asked for their deletion, so deletion protection needs no second confirmation.
         await annotate_zone(client, zone, CONFIRM_CHANGE)
-    for each in deletion.records:
+    for each in deletion.own_records:
         await apply_changes(client, [Change(each, None)])
 
 

@@ -21,8 +21,10 @@ from cli.zone.builder import (
 )
 from cli.zone.manifests import Manifest, class_key
 from cli.zone.primaries import allow_list, find_disallowed, parse_primaries
+from cli.zone.views import server_group_of
 from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
+from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.core.declaration.grant import evaluate_zone_grant
@@ -48,6 +50,7 @@ class ZoneRequest:
         with_class: Create a class from `apex` even if an existing one would do.
         primaries: ADDRESS[:PORT] entries. If there are any, the zone is a secondary.
         catalog: The zone is the catalog of its class.
+        server_group: The group of name servers. Empty selects the default group, unless `zone_class` names another.
     """
 
     domain: Fqdn
@@ -61,10 +64,12 @@ class ZoneRequest:
     with_class: bool = False
     primaries: Sequence[str] = ()
     catalog: bool = False
+    server_group: str = ""
 
     @property
     def zone_name(self) -> str:
-        return self.name or zone_object_name(self.domain)
+        suffix = f"-{self.server_group}" if self.server_group else ""
+        return self.name or zone_object_name(Fqdn(self.domain + suffix))
 
     @property
     def class_key(self) -> ObjectKey:
@@ -94,6 +99,15 @@ async def find_zone(client: Client, domain: str, namespace: str, name: str | Non
         names = ", ".join(each["metadata"]["name"] for each in matches)
         raise CommandError(f"several Zones have the domain {domain}; set --name to one of {names}")
     return matches[0] if matches else None
+
+
+def is_requested_zone(zone: Manifest, request: ZoneRequest) -> bool:
+    """Return whether a request repeats an existing Zone. A name or a server group asks for another view of a domain."""
+    if (zone["metadata"]["namespace"], zone["spec"]["domainName"]) != (request.namespace, request.domain):
+        return False
+    if request.name:
+        return bool(zone["metadata"]["name"] == request.name)
+    return server_group_of(zone) == request.server_group
 
 
 async def build_zone(client: Client, request: ZoneRequest) -> list[Manifest]:
@@ -142,6 +156,8 @@ def _build(
     creates_class = new_class_parameters is not None
     target = ImportTarget(request.zone_name, request.namespace, ref, provider, with_class=creates_class)
     parameters = new_class_parameters or {}
+    if creates_class and request.server_group:
+        parameters = parameters | {SERVER_GROUP_FIELD: request.server_group}
     if creates_class and request.dnssec:
         parameters = parameters | {"dnssec": parameters.get("dnssec", {}) | {"enabled": True}}
     if creates_class and request.primaries:
@@ -201,8 +217,12 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
     if not servers and request.catalog:
         raise CommandError("a catalog lists the zones of a ZoneClass; set --zone-class, or --name-server for a new one")
     if not servers:
-        own = [each for each in classes if each.meta.namespace == request.namespace]
-        servers = await _default_name_servers(client, request.domain, own)
+        own = [
+            each
+            for each in classes
+            if (each.meta.namespace, group_of_class(each)) == (request.namespace, request.server_group)
+        ]
+        servers = await _default_name_servers(client, request.domain, own, request.server_group)
     try:
         return _build(request, request.class_key, BINDING.provider, {**request.apex.parameters, "nameServers": servers})
     except ZoneImportError as error:
@@ -248,6 +268,8 @@ def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: 
     """Return whether a class can be chosen for a user who did not name it."""
     if zone_class.deleting or not _has_provider(zone_class, request) or _find_refusal(request, zone_class):
         return False
+    if group_of_class(zone_class) != request.server_group:
+        return False
     if zone_class.spec.provider.name == EXTERNAL and request.provider is None:
         return False  # It only observes DNS, so nobody would serve the zone.
     if DEDICATED_ANNOTATION in zone_class.meta.annotations and not is_dedicated(zone_class, request.domain):
@@ -289,9 +311,11 @@ def parse_name_server(text: str, domain: str) -> Manifest:
     return {"name": parse_name(name), **({"addresses": addresses.split(",")} if addresses else {})}
 
 
-async def _default_name_servers(client: Client, domain: str, classes: Sequence[ZoneClass]) -> list[Manifest]:
+async def _default_name_servers(
+    client: Client, domain: str, classes: Sequence[ZoneClass], group: str
+) -> list[Manifest]:
     """Return default name servers: those of a parent or forward zone, or else the address of `dns-api up`."""
-    address, is_reverse = await find_up_address(client), domain.endswith(REVERSE_SUFFIXES)
+    address, is_reverse = await find_up_address(client, group), domain.endswith(REVERSE_SUFFIXES)
     # The usual default is ns1.<domain> at the address of `dns-api up`. Another zone's name servers are used instead if:
     # - this is a reverse zone, which is no place for host names;
     # - there is no such address, as in a cluster; or
@@ -300,6 +324,10 @@ async def _default_name_servers(client: Client, domain: str, classes: Sequence[Z
         other = each.meta.annotations.get(DEDICATED_ANNOTATION)
         if other and (is_reverse or not address or is_at_or_below(domain, other)):
             return list(_parameters(each)["nameServers"])
+    if not address and group:
+        raise CommandError(
+            f"the address of server group {group} is not known; start its servers, or set --name-server NAME=ADDRESS"
+        )
     if not address:
         raise CommandError(
             f"no ZoneClass that you can read allows {domain}; set --zone-class NAMESPACE/NAME, or use the built-in name server "

@@ -25,10 +25,12 @@ from cli.record.store import (
 )
 from cli.record.values import parse_domain
 from cli.zone.arguments import WholeClassOption, ZoneArgument, require_confirmation
+from cli.zone.builder import parse_object_name
 from cli.zone.deletion import Deletion, check_deletion, delete_zone, finish_deletion, plan_deletion
 from cli.zone.lifecycle import (
     ZoneRequest,
     build_zone,
+    is_requested_zone,
     parse_provider,
 )
 from cli.zone.manifests import Manifest, class_key, zone_ref_key
@@ -38,10 +40,12 @@ from cli.zone.setting import DNSSEC
 from cli.zone.settings import apply_settings, check_settings, is_disabling, is_signed, plan_settings
 from cli.zone.settings_command import require_allowed
 from cli.zone.undelete import undelete_zone
+from cli.zone.views import server_group_of
 from controllers.api.group import ZONES
 from kube.client import Client
 from kube.objects import ObjectKey
 from kube.text import pluralize
+from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import Fqdn, ancestors
 
 HEADER: Final = ("DOMAIN", "NAMESPACE", "PROVIDER", "CLASS", "RECORD SETS", "DNSSEC", "STATUS")
@@ -69,6 +73,13 @@ def create_command(
     catalog: Annotated[
         bool, typer.Option("--catalog", help="Create a catalog zone, which lists the other zones of its ZoneClass.")
     ] = False,
+    object_name: Annotated[
+        str | None,
+        typer.Option("--name", metavar="NAME", help="Name of the Zone, to tell apart several for one domain."),
+    ] = None,
+    server_group: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Group of name servers that serves a hosted zone.")
+    ] = None,
     yes: Annotated[
         bool, typer.Option("--yes", "-y", help="Do not ask if a network needs several reverse zones.")
     ] = False,
@@ -82,6 +93,10 @@ def create_command(
     """
     if zone_class and name_server:
         raise typer.BadParameter("cannot be combined with --zone-class", param_hint="--name-server")
+    if server_group and (
+        error := "cannot be combined with --zone-class" if zone_class else validate_server_group(server_group)
+    ):
+        raise typer.BadParameter(error, param_hint="--server-group")
     if provider and not zone_class:
         raise typer.BadParameter("requires --zone-class", param_hint="--provider")
     key_text = source.read_new_key(catalog=catalog, dnssec=dnssec)
@@ -92,6 +107,8 @@ def create_command(
         request = ZoneRequest(
             Fqdn(parse_domain(name)),
             connection.namespace,
+            name=parse_object_name(object_name, "--name") if object_name else None,
+            server_group=server_group or "",
             zone_class=zone_class,
             provider=parse_provider(provider),
             name_servers=name_server or (),
@@ -101,7 +118,7 @@ def create_command(
         )
         zones = await Reader(client, request.namespace).list_visible(ZONES)
         for zone in zones:
-            if (zone["metadata"]["namespace"], zone["spec"]["domainName"]) == (request.namespace, request.domain):
+            if is_requested_zone(zone, request):
                 await _confirm_existing(client, zone, request, flags)
                 return 0
         await _create(client, request, {each["spec"]["domainName"] for each in zones}, flags, key_text)
@@ -134,7 +151,9 @@ async def _confirm_existing(client: Client, zone: Manifest, request: ZoneRequest
     if not is_same_kind:
         raise CommandError(f"{exists} as a {_describe_kind(zone)} zone; see `dns-api zone show {request.domain}`")
     if request.zone_class or request.name_servers or request.primaries:
-        raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`")
+        raise CommandError(f"{exists}; to change it, see `dns-api zone set --help`; to add another view, set --name")
+    if request.server_group and request.server_group != server_group_of(zone):
+        raise CommandError(f"{exists} in another server group; choose another --name")
     flags.report(exists)
     if flags.wait and not flags.dry_run:
         if problems := await with_progress(wait_for(client, ZONES, [zone], is_served, flags.timeout_s)):
@@ -215,8 +234,15 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
                 setup = f"{setup[0]} ({_describe_kind(zone)})", setup[1]
             count = secondary_status(zone).get("recordSets", counts[key])
             state = str(count), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
-            rows.append((spec["domainName"], key.namespace, *setup, *state))
-        flags.print_list(zones, [HEADER, *sorted(rows)], "no zones found; create one with `dns-api zone create DOMAIN`")
+            rows.append((spec["domainName"], key.namespace, *setup, *state, key.name, server_group_of(zone) or "-"))
+        # The last columns are needed only to tell apart the Zones of one domain.
+        has_views = len({row[0] for row in rows}) < len(rows) or any(map(server_group_of, zones))
+        table = [(*HEADER, "ZONE", "SERVER GROUP"), *sorted(rows)]
+        flags.print_list(
+            zones,
+            [row if has_views else row[: len(HEADER)] for row in table],
+            "no zones found; create one with `dns-api zone create DOMAIN`",
+        )
         for zone in zones:
             if guard_message(zone):
                 command = f"dns-api zone confirm {ObjectKey.parse(zone)}"

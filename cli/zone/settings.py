@@ -44,6 +44,7 @@ from cli.zone.setting import (
     normalize,
     validate_hosted,
 )
+from cli.zone.views import server_group_of
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.providers.hosted.parameters import ZoneHeader
 from kube.client import Client
@@ -329,7 +330,7 @@ async def _wait_for_header(
     if snapshot := await read_snapshot(client, zone):
         live: list[str] = []
         with suppress(Forbidden):
-            live = [each.name for each in await list_ready_servers(client, system_namespace)]
+            live = [each.name for each in await list_ready_servers(client, system_namespace, server_group_of(zone))]
         if is_generated(zone):
             published = HostedZoneSpec.model_validate({**snapshot["spec"], "recordSets": ()})
             header = replace(header, soa=published.soa or header.soa, name_servers=published.name_servers)

@@ -44,6 +44,8 @@ from cli.zone.settings import (
     read_shared_domains,
     wait_for_settings,
 )
+from cli.zone.views import server_group_of
+from cli.zone.views_command import source_rows
 from kube.client import Client
 from kube.objects import ObjectKey
 
@@ -120,6 +122,9 @@ def _format_summary(summary: dict[str, Any], zone: Manifest) -> list[str]:
         ("Problem", guard_message(zone) or next(iter(pending_reasons(zone)), "")),
         ("Provider", summary["provider"].partition(".")[0]),
         ("ZoneClass", summary["zoneClass"] + shared),
+        ("Server group", server_group_of(zone)),
+        ("Includes", zone["spec"].get("include", {}).get("name")),
+        *((label.removesuffix(":"), text) for label, text in source_rows(zone) if "sources" in zone["spec"]),
         ("Record sets", f"{summary['recordSets']:,}"),
         ("SOA", summary["soa"]),
     ]

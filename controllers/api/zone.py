@@ -117,6 +117,12 @@ class Secondary(Model):
     ] = None
 
 
+class Include(Model):
+    """Another Zone whose records the zone also publishes."""
+
+    name: Annotated[str, Field(description="Name of a Zone that has the same namespace and domain.")]
+
+
 class ZoneSpec(Model):
     """The desired state of a Zone."""
 
@@ -152,6 +158,10 @@ class ZoneSpec(Model):
     sources: Annotated[
         ZoneSources | None,
         Field(description="Services, Ingresses and routes whose hostnames the zone publishes."),
+    ] = None
+    include: Annotated[
+        Include | None,
+        Field(description="Zone whose records this zone also publishes, unless its own RecordSets override them."),
     ] = None
     secondary: Annotated[
         Secondary | None,

@@ -300,6 +300,13 @@ spec:
                     x-kubernetes-list-type: atomic
                     items:
                       type: string
+              include:
+                type: object
+                description: Zone whose records this zone also publishes, unless its own RecordSets override them.
+                properties:
+                  name:
+                    type: string
+                    description: Name of a Zone that has the same namespace and domain.
               secondary:
                 type: object
                 description: Serves a copy of the zone from another name server instead of RecordSets. It cannot be added

@@ -180,3 +180,24 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- range $group, $settings := .Values.providers.hosted.serverGroups }}
+{{- $path := printf "providers.hosted.serverGroups.%s" $group }}
+{{- if eq $group "default" }}
+{{- fail (printf "%s: set providers.hosted.server to configure the default group" $path) }}
+{{- end }}
+{{- if gt (len (printf "%s-server-group-%s-metrics" (include "dns-api.fullname" $) $group)) 63 }}
+{{- fail (printf "%s: the names of its Services would exceed 63 characters; use a shorter name" $path) }}
+{{- end }}
+{{- range $key := list "serviceAccount" "watchNamespace" }}
+{{- if hasKey $settings $key }}
+{{- fail (printf "%s.%s: applies to all groups; set it in providers.hosted.server" $path $key) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $part := prepend (values (.Values.providers.hosted.serverGroups | default dict)) $server }}
+{{- range $arg := $part.extraArgs }}
+{{- if hasPrefix "--server-group" $arg }}
+{{- fail "extraArgs: --server-group is managed by the chart; add the group to providers.hosted.serverGroups instead" }}
+{{- end }}
+{{- end }}
+{{- end }}

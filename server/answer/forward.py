@@ -20,6 +20,7 @@ from server.protocol.address import Address
 from server.protocol.keyring import KeyStore, TsigAlgorithm, TsigKey
 from server.protocol.tsig import MacChain, read_tsig, strip_tsig
 from server.protocol.wire import ForwardedReply
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, GROUP_PREAMBLE
 from zonemodel.name import WireName, wire_labels
 
 Gateway = Callable[[bytes, str], AsyncGenerator[bytes]]
@@ -52,13 +53,16 @@ _RESPONSE_TIMEOUT_S: Final = 120.0
 log = structlog.get_logger(__name__)
 
 
-async def exchange(address: Address, packet: bytes, client: str) -> AsyncGenerator[bytes]:
+async def exchange(
+    address: Address, packet: bytes, client: str, group: str = DEFAULT_SERVER_GROUP
+) -> AsyncGenerator[bytes]:
     """Send a request to a remote gateway over TCP, and yield responses until it closes the connection."""
     # Signed queries wait too, because nsupdate finds the zone with one. A false match only delays an error.
     is_signed = _TSIG_FIELDS in packet
     reader, writer = await _connect(address, RESTART_WAIT_S if is_signed else 0)
     with closing(writer):
-        writer.write(len(packet).to_bytes(2, "big") + packet)
+        messages = (GROUP_PREAMBLE + group.encode(), packet)
+        writer.write(b"".join(len(each).to_bytes(2, "big") + each for each in messages))
         writer.write_eof()
         while True:
             try:

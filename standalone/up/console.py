@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TextIO
@@ -49,6 +49,7 @@ class UpConsole:
         applied: Sequence[ManifestDocument],
         problems: Sequence[DocumentError],
         dyndns_url: str | None = None,
+        groups: Mapping[str, Sequence[Address]] | None = None,
     ) -> None:
         """Print the listen addresses and apply results."""
         self._print_line("dns-api is up.")
@@ -58,6 +59,9 @@ class UpConsole:
             self._print_line(f"  DNS         {address} (UDP and TCP)")
         if dyndns_url:
             self._print_line(f"  dyndns2     {dyndns_url}")
+        for group, addresses in (groups or {}).items():
+            for address in addresses:
+                self._print_line(f"  DNS         {address} (server group {group})")
         self._print_line(f"  kubeconfig  {kubeconfig}")
         self.print_apply_result(len(applied), problems)
 

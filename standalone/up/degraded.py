@@ -18,6 +18,7 @@ from standalone.store.data_dir import find_disk_problem
 from standalone.store.errors import DataDirUnusableError
 from standalone.up.config import UpConfig
 from standalone.up.kubeconfig import write_kubeconfig
+from standalone.up.server_groups import group_server_config, start_group_server
 
 DISK_POLL_INTERVAL_S: Final = 1.0
 _BACKOFF: Final = Backoff(first_s=1.0, base_s=5.0, cap_s=300.0)
@@ -73,4 +74,9 @@ class DegradedMode:
         except CacheError:
             return None
         self._name_server_stack.push_async_callback(name_server.stop)
-        return name_server if name_server.catalog.apexes else None
+        servers = [name_server]
+        for group in self._config.server_groups:
+            with suppress(CacheError, DataDirUnusableError):  # The other groups are still worth serving.
+                config = group_server_config(self._config, group, client)
+                servers.append(await start_group_server(self._name_server_stack, config))
+        return name_server if any(each.catalog.apexes for each in servers) else None

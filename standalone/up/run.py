@@ -10,6 +10,7 @@ import signal
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,6 +23,7 @@ from kube.client import Client
 from kube.errors import KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
 from server.app import NameServer
+from server.config import Address
 from server.monitoring import count_responses
 from server.process import reload_on_request
 from server.registration import expire_registrations
@@ -36,7 +38,14 @@ from standalone.up.instances import register_instance
 from standalone.up.kubeconfig import write_kubeconfig
 from standalone.up.manifest_source import ManifestDocument, ManifestSource
 from standalone.up.prune import Pruner
+from standalone.up.server_groups import (
+    group_server_config,
+    publish_group_endpoint,
+    remove_other_group_endpoints,
+    start_group_server,
+)
 from standalone.up.web_console import ConsoleLauncher, bind
+from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 
 READY_TIMEOUT_S: Final = 5.0
 READY_POLL_INTERVAL_S: Final = 0.05
@@ -165,13 +174,18 @@ async def run_components(
             await install(client)
         console.print_starting("manager")
         gateway = await _start_manager(stack, client, api, config)
-        forwarding = replace(config.server, update_gateway=gateway.handle, update_secrets=gateway.cached_secret)
+        forwarding = replace(
+            config.server,
+            update_gateway=partial(gateway.handle, group=DEFAULT_SERVER_GROUP),
+            update_secrets=gateway.cached_secret,
+        )
         config = replace(config, server=forwarding)
         console.print_starting("name server")
         if before_name_server is not None:
             await before_name_server()
         async with _blame_failing_writes(api):
             name_server = await _start_name_server(stack, client, config)
+            groups = await _start_group_servers(stack, client, config, gateway)
         dyndns_url = await stack.enter_async_context(serve_dyndns(gateway, config.dyndns)) if config.dyndns else None
         pruner = Pruner(client, config.data_dir / "applied-objects", enabled=config.prune)
         source = ManifestSource(client, config.manifests, pruner)
@@ -184,7 +198,7 @@ async def run_components(
             await wait_until_programmed(client, sample)
         web_console = await _start_web_console(stack, config, name_server)
         console.print_ready(
-            api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems, dyndns_url
+            api.url, web_console, name_server.addresses, config.kubeconfig, applied, problems, dyndns_url, groups
         )
         has_zones = bool((await client.list(ZONES)).items)
         console.print_examples(
@@ -255,6 +269,22 @@ async def _start_name_server(stack: AsyncExitStack, client: Client, config: UpCo
     await publish_server_endpoint(client, address.host, address.port)
     await stack.enter_async_context(_run_in_background(expire_registrations(client)))
     return name_server
+
+
+async def _start_group_servers(
+    stack: AsyncExitStack, client: Client, config: UpConfig, gateway: UpdateGateway
+) -> dict[str, tuple[Address, ...]]:
+    """Start a name server for each additional group, and return their addresses."""
+    await remove_other_group_endpoints(client, config.server_groups)
+    addresses = {}
+    for group in config.server_groups:
+        server = replace(
+            group_server_config(config, group, client), update_gateway=partial(gateway.handle, group=group)
+        )
+        name_server = await start_group_server(stack, server)
+        await publish_group_endpoint(client, server, name_server)
+        addresses[group] = name_server.addresses
+    return addresses
 
 
 async def _start_web_console(stack: AsyncExitStack, config: UpConfig, name_server: NameServer) -> str:

@@ -253,6 +253,50 @@ def test_tenant_cannot_redirect_a_name(
     assert tenants.site.query(f"{owner}.{tenants.domain.name}", rdtype) == answer
 
 
+def test_tenant_cannot_take_over_a_name_in_another_view(tenants: Tenants) -> None:
+    site, domain = tenants.site, tenants.domain
+    zone_class = site.api.get(
+        object_path(new_object(domain.zone["apiVersion"], "ZoneClass", domain.namespace, "class"))
+    )
+    parameters = {"nameServers": [{"name": "ns.example.net"}], "serverGroup": "internal"}
+    class_spec = {name: zone_class["spec"][name] for name in ("provider", "controllerName")} | {
+        "parameters": parameters
+    }
+    view_spec = site.api.get(object_path(domain.zone))["spec"] | {
+        "zoneClassRef": {"name": "internal"},
+        "sources": {"select": [{"ingressClasses": ["internal"]}]},
+        "include": {"name": domain.zone["metadata"]["name"]},
+    }
+    view = new_object(domain.zone["apiVersion"], "Zone", domain.namespace, "internal", spec=view_spec)
+    site.api.create(new_object(domain.zone["apiVersion"], "ZoneClass", domain.namespace, "internal", spec=class_spec))
+    site.api.create(view)
+
+    def has_copy() -> bool:
+        path = f"/apis/{view['apiVersion']}/namespaces/{domain.namespace}/recordsets"
+        copies = [each for each in site.api.get(path)["items"] if each["spec"]["name"] == "shop.apps"]
+        return any(
+            condition(each, "Accepted").get("status") == "True" and "deletionTimestamp" not in each["metadata"]
+            for each in copies
+        )
+
+    wait_until(has_copy, "the copy of the victim's record", 60)
+    # The attacker tries to override the copy, and to attract the victim's sources with a view of its own.
+    override = tenants.hostile_record("shop.apps", "A", "203.0.113.66")
+    override["metadata"]["name"] = "override"
+    override["metadata"]["labels"] = {"app.kubernetes.io/managed-by": "dns-api-include"}
+    override["spec"]["zoneRef"] = {"namespace": domain.namespace, "name": "internal"}
+    tenants.attacker.create(override)
+    greedy = {name: view_spec[name] for name in ("domainName", "zoneClassRef", "provider")}
+    greedy["sources"] = {"select": [{"kinds": ["Service"]}]}
+    site.api.create(new_object(view["apiVersion"], "Zone", tenants.attacker_namespace, "greedy", spec=greedy))
+    assert tenants.attacker.wait_for(override, "Accepted", "False")["reason"] == "RecordSetConflict"
+    tenants.assert_victim_is_served()
+    assert has_copy()
+    # This group has no name servers, and the following tests need no second copy of their bulk data.
+    tenants.attacker.delete(override)
+    site.api.delete(view)
+
+
 def test_endpoint_without_targets_is_rejected_or_gets_a_status(tenants: Tenants) -> None:
     obj = endpoint(tenants, "no-targets", f"text.{tenants.domain.name}", {"type": "TXT", "rdata": ['"text"']})
     with may_be_rejected():

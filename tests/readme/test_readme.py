@@ -87,6 +87,13 @@ def test_ingress(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+def test_public_and_internal(tmp_path: Path) -> None:
+    port = str(free_port())
+    with run_up(tmp_path, f"--server-group=internal=127.0.0.1:{port}") as (shell, _):
+        shell.follow(read_page("docs/tutorials/public-and-internal.md").replace("5354", port))
+
+
+@pytest.mark.slow
 def test_move_from_bind(tmp_path: Path) -> None:
     with run_up(tmp_path) as (shell, _):
         port = free_port()

@@ -59,7 +59,9 @@ def candidate_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zo
 
 def usable_zones(hostname: str, zones_for_domain: Callable[[str], Iterable[Zone]]) -> list[Zone]:
     """Return the usable Zones of the longest matching domain that has any, oldest first."""
-    return candidate_zones(hostname, lambda domain: filter(is_usable, zones_for_domain(domain)))
+    found = candidate_zones(hostname, lambda domain: filter(is_usable, zones_for_domain(domain)))
+    # A secondary zone is chosen only if there is no other, so that its rejection tells the user why.
+    return [zone for zone in found if zone.spec.read_only_reason is None] or found
 
 
 def is_usable(zone: Zone) -> bool:
@@ -189,7 +191,8 @@ def _select_by_default(zones_of_domain: Sequence[Zone], claim: Claim) -> Verdict
             )
         if match is _Match.UNKNOWN:
             return _unknown_source(other, claim)
-    rivals = [each.key for each in zones_of_domain if is_usable(each) and not _sources_of(each).has_selectors]
+    writable = [each for each in zones_of_domain if is_usable(each) and each.spec.read_only_reason is None]
+    rivals = [each.key for each in writable if not _sources_of(each).has_selectors]
     if len(rivals) > 1:
         names = format_list(sorted(rivals), MAX_LISTED)
         message = f"Zones {names} have the same domain and no selector. Set spec.sources.select in them."

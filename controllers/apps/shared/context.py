@@ -34,7 +34,8 @@ class AppContext:
     """The API client, shared informers and policy checks available to apps.
 
     `count_withdrawals` counts a Zone's RecordWithdrawals. `is_denied` returns whether a Zone is forbidden to use
-    its domain. `scheduler` shares the CPU between the namespaces whose objects the apps plan.
+    its domain. `record_sets_of` returns a Zone's RecordSets.
+    `scheduler` shares the CPU between the namespaces whose objects the apps plan.
     """
 
     client: Client
@@ -47,6 +48,7 @@ class AppContext:
     evaluate_grant: GrantEvaluator
     is_denied: Callable[[Zone], bool]
     recorder: EventRecorder
+    record_sets_of: Callable[[ObjectKey], Sequence[RecordSet]]
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = time.monotonic
     scheduler: FairScheduler = field(default_factory=FairScheduler)

@@ -57,3 +57,20 @@ def _parse_term(term: str) -> SelectorRequirement:
             values = () if listed is None else tuple(each.strip() for each in listed.split(","))
             return SelectorRequirement(key=found["key"], operator=operator, values=values)
     raise ValueError(f"{term!r} must be written like key=value, key!=value, key in (a,b), key notin (a,b), key or !key")
+
+
+def format_selector(selector: LabelSelector) -> str:
+    """Return a selector in the syntax that `parse_selector` accepts."""
+    terms = [f"{key}={value}" for key, value in selector.match_labels.items()]
+    return ",".join(terms + [_format_term(each) for each in selector.match_expressions])
+
+
+def _format_term(term: SelectorRequirement) -> str:
+    if term.operator is SelectorOperator.EXISTS:
+        return term.key
+    if term.operator is SelectorOperator.DOES_NOT_EXIST:
+        return f"!{term.key}"
+    is_in = term.operator is SelectorOperator.IN
+    if len(term.values) == 1:
+        return f"{term.key}{'=' if is_in else '!='}{term.values[0]}"
+    return f"{term.key} {'in' if is_in else 'notin'} ({','.join(term.values)})"

@@ -17,6 +17,7 @@ from dns.rcode import Rcode
 from dns.rdataclass import IN, NONE
 from dns.rdatatype import RdataType
 
+from controllers.api.server_group import group_of_zone
 from controllers.api.update_key import UpdateKey, tsig_name
 from controllers.apps.update.controller import TIMEOUT_S, Update, UpdateReconciler
 from controllers.apps.update.dyndns import AddressRequest, Code, HostResult, plan_addresses
@@ -26,7 +27,9 @@ from controllers.apps.update.plan import type_name, validate_updates
 from controllers.apps.update.replay import POSSIBLE_REPLAY, Failure, Result, Signature
 from controllers.apps.update.view import SCOPE_INDEX, ZONE_INDEX, Scope, UpdateContext, ZoneView, digest, dynamic_scopes
 from kube.errors import KubeError
+from kube.objects import ObjectKey
 from kube.ratelimit import TokenBucket
+from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX, ancestors
 
 _DOMAIN_INDEX: Final = "update/domain"
@@ -70,8 +73,10 @@ class UpdateGateway:
         cached = self._keys.state(key).cached if key else None
         return cached.secret if cached else None
 
-    async def handle(self, wire: bytes, client: str, udp: bool = False) -> AsyncGenerator[bytes]:
-        """Yield the responses to any packet."""
+    async def handle(
+        self, wire: bytes, client: str, udp: bool = False, group: str | None = None
+    ) -> AsyncGenerator[bytes]:
+        """Yield the responses to any packet. `group` is the server group that forwarded it, if a name server did."""
         if len(wire) < 12 or wire[2] & 0x80:
             return
         try:
@@ -80,7 +85,7 @@ class UpdateGateway:
             yield wire[:2] + bytes((0x80 | wire[2] & 0x78, Rcode.FORMERR)) + bytes(8)
             return
         try:
-            replies = await self._dispatch(request, client)
+            replies = await self._dispatch(request, client, group)
         except (RejectedError, KubeError) as error:
             if (request.tsig or request.opcode == dns.opcode.UPDATE) and self._log_budget.try_acquire(time.monotonic()):
                 self._log.warning(
@@ -140,7 +145,7 @@ class UpdateGateway:
         log.info("update applied", records=_describe(records))
         return HostResult(Code.GOOD, request.addresses)
 
-    async def _dispatch(self, request: Request, client: str) -> Iterable[bytes]:
+    async def _dispatch(self, request: Request, client: str, group: str | None) -> Iterable[bytes]:
         self._require_ready()
         key = await self._keys.authenticate(request) if request.tsig else None
         if request.edns_version > 0:
@@ -150,7 +155,9 @@ class UpdateGateway:
         if key is None:
             if (request.opcode, request.rdtype) != (dns.opcode.QUERY, RdataType.SOA):
                 raise RejectedError("The request is not signed.")
-            return _answer(request, self._find_zone(request), None)
+            return _answer(request, self._find_zone(request, group), None)
+        if not self._is_in_group(Scope.of(key).zone, group):
+            raise RejectedError("The key's zone is in another server group. Send the request to its name servers.")
         if request.opcode == dns.opcode.UPDATE:
             return [await self._update_once(request, key, client)]
         self._keys.limit_rate(request.opcode, key)
@@ -163,11 +170,21 @@ class UpdateGateway:
         if not self.ready.is_set():
             raise RejectedError("The gateway is not ready.", Rcode.SERVFAIL)
 
-    def _find_zone(self, request: Request) -> ZoneView:
+    def _is_in_group(self, key: ObjectKey, group: str | None) -> bool:
+        """Return whether a group's servers may show and change a zone. Only hosted zones belong to a group."""
+        zone = self._context.zones.get(key)
+        if group is None or zone is None or zone.spec.provider.name != HOSTED:
+            return True
+        # Until the provider has reported on a zone, its group is unknown.
+        return zone.status.provider is not None and group_of_zone(zone) == group
+
+    def _find_zone(self, request: Request, group: str | None) -> ZoneView:
         """Return the closest zone that has a usable key. The existence of other zones is not disclosed."""
         name = request.name.to_text(omit_final_dot=True).lower()
         for domain in (name, *ancestors(name)):
             for zone in self._context.zones.keys_by_index(_DOMAIN_INDEX, domain):
+                if not self._is_in_group(zone, group):
+                    continue
                 for key in self._keys.informer.by_index(ZONE_INDEX, zone):
                     with suppress(RejectedError):
                         return ZoneView(self._context, Scope.of(key))

@@ -9,6 +9,7 @@ from contextlib import aclosing, asynccontextmanager, closing, suppress
 from typing import Any, Final, cast
 
 from controllers.apps.update.gateway import UpdateGateway
+from zonemodel.hosted_zone import GROUP_PREAMBLE
 
 MAX_REQUESTS: Final = 512
 """The limit on open connections, and separately on unanswered datagrams."""
@@ -44,6 +45,7 @@ class _Listener(asyncio.DatagramProtocol):
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         client = (writer.get_extra_info("peername") or ("",))[0]
+        group = None
         with closing(writer), suppress(OSError, EOFError):
             while True:
                 self._idle[writer] = None
@@ -52,7 +54,10 @@ class _Listener(asyncio.DatagramProtocol):
                         wire = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
                 finally:
                     self._idle.pop(writer, None)
-                async with aclosing(self._gateway.handle(wire, client)) as replies:
+                if wire.startswith(GROUP_PREAMBLE):
+                    group = wire.removeprefix(GROUP_PREAMBLE).decode("latin-1")
+                    continue
+                async with aclosing(self._gateway.handle(wire, client, group=group)) as replies:
                     async for reply in replies:
                         if writer.is_closing():
                             return

@@ -1,4 +1,4 @@
-"""Validation of a Zone's `spec.sources`."""
+"""Validation of a Zone's `spec.sources` and `spec.include`."""
 
 from __future__ import annotations
 
@@ -36,6 +36,15 @@ def validate_sources(sources: Field, validate_labels: Validator) -> Iterator[Fie
     yield from _validate_list(sources.child("select"), MAX_SELECTORS, validate_selector)
     yield from _validate_list(sources.child("fallback"), MAX_SELECTORS, validate_selector)
     yield from _validate_list(sources.child("excludeNetworks"), MAX_LIST_ITEMS, _validate_network)
+
+
+def validate_include(include: Field, zone_name: str | None) -> Iterator[FieldError]:
+    if not include.present:
+        return
+    name = include.child("name")
+    yield from require_object_name(name)
+    if name.present and name.text == zone_name:
+        yield name.error("the name of another Zone")
 
 
 def _validate_list(field: Field, limit: int, validate_item: Validator) -> Iterator[FieldError]:

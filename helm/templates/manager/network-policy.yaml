@@ -65,6 +65,19 @@ spec:
         matchLabels:
           {{- include "dns-api.selector" (list $ "server") | nindent 10 }}
     {{- end }}
+  {{- range $group, $server := .Values.providers.hosted.serverGroups }}
+  - ports:
+    {{- range $protocol := list "UDP" "TCP" }}
+    - port: {{ $server.port | default $.Values.providers.hosted.server.port }}
+      protocol: {{ $protocol }}
+    {{- end }}
+    {{- if not $server.hostNetwork }}
+    to:
+    - podSelector:
+        matchLabels:
+          {{- include "dns-api.selector" (list $ (printf "server-group-%s" $group)) | nindent 10 }}
+    {{- end }}
+  {{- end }}
   {{- end }}
   {{- if has "route53" $enabled }}
   # AWS credential endpoints: IMDS, ECS and EKS Pod Identity.

@@ -1,5 +1,8 @@
 {{- $components := list "manager" }}
-{{- if .Values.providers.hosted.enabled }}{{ $components = append $components "server" }}{{ end }}
+{{- if .Values.providers.hosted.enabled }}
+{{- $components = append $components "server" }}
+{{- range $group, $_ := .Values.providers.hosted.serverGroups }}{{ $components = append $components (printf "server-group-%s" $group) }}{{ end }}
+{{- end }}
 {{- range $component := $components }}
 ---
 # A separate Service keeps metrics off externally exposed Services. It includes unready pods.

@@ -6,6 +6,9 @@
 - --http=:{{ $server.httpPort }}
 - --cache-dir=/var/cache/dns-api
 - --no-register
+{{- with .Group }}
+- --server-group={{ . }}
+{{- end }}
 - --udp-sockets={{ $server.udpSockets }}
 {{- if $server.minimalResponses }}
 - --minimal-responses
@@ -43,6 +46,7 @@
 - --cookie-secrets=/etc/dns-api/cookie/secrets
 {{- end }}
 {{- end }}
+{{- define "dns-api.server-deployment" }}
 {{- if .Values.providers.hosted.enabled }}
 {{- $server := .Values.providers.hosted.server }}
 {{- $lowest := int $server.port }}
@@ -60,22 +64,22 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   namespace: {{ .Release.Namespace | quote }}
-  name: {{ include "dns-api.fullname" $ }}-server
+  name: {{ include "dns-api.fullname" $ }}-{{ $.Component }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
-    app.kubernetes.io/component: server
+    app.kubernetes.io/component: {{ $.Component }}
 spec:
   replicas: {{ $server.replicas }}
   selector:
     matchLabels:
-      {{- include "dns-api.selector" (list $ "server") | nindent 6 }}
+      {{- include "dns-api.selector" (list $ $.Component) | nindent 6 }}
   # A new server becomes ready only after loading all zones.
   strategy:
     {{- include "dns-api.strategy" $onNode | nindent 4 }}
   template:
     metadata:
       labels:
-        {{- include "dns-api.pod-labels" (dict "part" $server "component" "server" "root" .) | nindent 8 }}
+        {{- include "dns-api.pod-labels" (dict "part" $server "component" $.Component "root" .) | nindent 8 }}
       {{- with $server.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -85,7 +89,7 @@ spec:
       terminationGracePeriodSeconds: {{ add (int $server.drainDelaySeconds) 15 }}
       securityContext:
         {{- toYaml $podSecurity | nindent 8 }}
-      {{- include "dns-api.pod" (dict "part" $server "component" "server" "root" .) | nindent 6 }}
+      {{- include "dns-api.pod" (dict "part" $server "component" $.Component "root" .) | nindent 6 }}
       containers:
       - name: server
         image: {{ include "dns-api.image" (dict "image" $server.image "root" .) | quote }}
@@ -195,3 +199,5 @@ spec:
       {{- toYaml . | nindent 6 }}
       {{- end }}
 {{- end }}
+{{- end }}
+{{- include "dns-api.for-server-groups" (list $ "dns-api.server-deployment") }}

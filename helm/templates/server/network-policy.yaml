@@ -1,3 +1,4 @@
+{{- define "dns-api.server-network-policy" }}
 {{- if and .Values.providers.hosted.enabled .Values.networkPolicy.enabled }}
 {{- $server := .Values.providers.hosted.server }}
 {{- $policy := .Values.networkPolicy }}
@@ -5,13 +6,13 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   namespace: {{ .Release.Namespace | quote }}
-  name: {{ include "dns-api.fullname" $ }}-server
+  name: {{ include "dns-api.fullname" $ }}-{{ $.Component }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "dns-api.selector" (list $ "server") | nindent 6 }}
+      {{- include "dns-api.selector" (list $ $.Component) | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
   - ports:
@@ -62,3 +63,5 @@ spec:
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}
+{{- end }}
+{{- include "dns-api.for-server-groups" (list $ "dns-api.server-network-policy") }}

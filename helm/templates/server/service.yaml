@@ -1,3 +1,4 @@
+{{- define "dns-api.server-service" }}
 {{- if .Values.providers.hosted.enabled }}
 {{- $service := .Values.providers.hosted.server.service }}
 {{- $outside := has $service.type (list "LoadBalancer" "NodePort") }}
@@ -6,7 +7,7 @@ apiVersion: v1
 kind: Service
 metadata:
   namespace: {{ .Release.Namespace | quote }}
-  name: {{ include "dns-api.fullname" $ }}-server
+  name: {{ include "dns-api.fullname" $ }}-{{ $.Component }}
   labels:
     {{- include "dns-api.labels" . | nindent 4 }}
   {{- with $service.annotations }}
@@ -46,7 +47,7 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   selector:
-    {{- include "dns-api.selector" (list $ "server") | nindent 4 }}
+    {{- include "dns-api.selector" (list $ $.Component) | nindent 4 }}
   ports:
   - name: dns
     port: 53
@@ -72,3 +73,5 @@ spec:
     {{- end }}
   {{- end }}
 {{- end }}
+{{- end }}
+{{- include "dns-api.for-server-groups" (list $ "dns-api.server-service") }}

@@ -23,7 +23,7 @@ from controllers.apps.endpoint.plan import HostnamePlan, HostnameRequest, build_
 from controllers.apps.shared.context import AppContext
 from controllers.core.declaration.grant import evaluate_grants
 from controllers.core.withdrawal.informer import WithdrawalInformers
-from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.zoneunit.inputs import CoreInformers, zone_key_of
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.client import WatchEvent, WatchEventType
 from kube.informer import Informer
@@ -73,6 +73,7 @@ class Caches:
             evaluate_grant=evaluate_grants,
             is_denied=lambda zone: False,
             recorder=MagicMock(),
+            record_sets_of=lambda key: [each for _, each in core.record_sets.items() if zone_key_of(each) == key],
         )
         self.informers = EndpointInformers.create(self.context)
         store(core.namespaces, NAMESPACE, {}, namespace="")

@@ -177,6 +177,13 @@ def test_ambiguity_keeps_records_and_is_reported(views: Views) -> None:
     assert views.reason("one") == EndpointReason.RESOLVED
 
 
+def test_secondary_zone_is_no_alternative_to_a_writable_one(views: Views) -> None:
+    views.zone("copy", spec={"secondary": {"primaries": ["192.0.2.1"]}})
+    assert list(views.targets("public")) == ["copy"]
+    views.view("outside")
+    assert views.targets("public") == {"outside": [PRIVATE, PUBLIC]}
+
+
 def test_number_of_zones_for_a_domain_is_bounded(views: Views) -> None:
     for number in range(MAX_ZONES_PER_DOMAIN):
         views.view(f"zone-{number}", select=BY_PUBLIC)

@@ -19,7 +19,9 @@ import dns.zone
 from tests.cli.command import Cli, Result
 from tests.product.model.zone import DOMAIN, OWNER, Key, Records, RRset
 from tests.product.product import Product
+from tests.server.client import DnsClient
 from tools.polling import TIMEOUT_S
+from tools.ports import free_port
 
 Object = dict[str, Any]
 GENERATED_TYPES = frozenset({"SOA", "RRSIG", "NSEC", "NSEC3", "NSEC3PARAM", "DNSKEY", "CDS", "CDNSKEY"})
@@ -40,7 +42,10 @@ class Installation:
 
     def install(self) -> None:
         folder = Path(tempfile.mkdtemp(dir=self.folder))
-        self._products.append(Product(folder, options=("--endpoint-deletion-delay", "0", "--console", "off")))
+        self.internal = DnsClient("127.0.0.1", free_port())
+        """The name server of the group `internal`."""
+        group = f"--server-group=internal={self.internal.host}:{self.internal.port}"
+        self._products.append(Product(folder, options=(group, "--endpoint-deletion-delay", "0", "--console", "off")))
         self.product.start()
         self._cli = Cli({"KUBECONFIG": str(self.product.kubeconfig)})
 
@@ -98,8 +103,8 @@ class Installation:
         (self.folder / name).write_text(text)
         return str(self.folder / name)
 
-    def transfer(self) -> dns.zone.Zone:
-        server = self.product.dns
+    def transfer(self, server: DnsClient | None = None) -> dns.zone.Zone:
+        server = server or self.product.dns
         messages = dns.query.xfr(server.host, DOMAIN, port=server.port, relativize=False, lifetime=TIMEOUT_S)
         return dns.zone.from_xfr(messages, relativize=False)
 

@@ -466,6 +466,39 @@ class Operations(ActionMachine):
             self._check_signatures_and_serial()
         self._forget_history()
 
+    # Views
+
+    @action(2, name=st.sampled_from(NAMES), restart=st.booleans())
+    def use_internal_view(self, name: str, restart: bool) -> None:
+        """Add a view that includes the zone and has its own record and source. None of that shows in the zone."""
+        self.up.ok("zone", "create", DOMAIN, "--name=inside", "--server-group=internal", "--name-server=ns.example.net")
+        self.up.ok("zone", "set", "inside", "--allow-transfer=127.0.0.1", "--yes")
+        self.up.ok("zone", "sources", "inside", "--select=labels=view=inside")
+        self.up.ok("zone", "include", "inside", DOMAIN, "--timeout=60s")
+        assert records_of(self.up.transfer(self.up.internal)) == self.zone.declared
+
+        own = {key: RRset(60, frozenset({"10.0.0.1"})) for key in (Key(name, "A"), Key("intranet", "A"))}
+        self.up.ok("record", "set", name, "A", "10.0.0.1", "--ttl=60", "--zone=inside", "--timeout=60s")
+        service = documents.service(OWNER, Key("intranet", "A"), own[Key("intranet", "A")])
+        service["metadata"]["labels"] = {"view": "inside"}
+        # A RecordWithdrawal would block the deletion of the Zone.
+        service["metadata"]["annotations"]["endpoint.dns.appthrust.io/retirement"] = "disabled"
+        self.up.apply(service)
+        if restart:
+            self.up.restart(kill=True)
+
+        def assert_view_is_served() -> None:
+            assert records_of(self.up.transfer(self.up.internal)) == self.zone.seen_through(own)
+
+        checks.eventually(assert_view_is_served)
+        checks.assert_served(self.up, self.zone)
+        self.up.ok("delete", f"service/{service['metadata']['name']}")
+        checks.eventually(self._assert_intranet_is_gone)
+        self.up.ok("zone", "delete", "inside", "--yes", "--timeout=60s")
+
+    def _assert_intranet_is_gone(self) -> None:
+        assert Key("intranet", "A") not in map(checks.key_of, self.up.record_sets())
+
     # DNSSEC
 
     @action(2)

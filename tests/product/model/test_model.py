@@ -127,3 +127,12 @@ def test_plan_rejects_a_cname_at_a_name_server() -> None:
         steps.create_zone({HOME: ADDRESS})
         steps.delete_object(pick=0)  # The imported RecordSet of the name server, with which the CNAME would conflict.
         steps.apply_manifest(Change(OWNER, Key(NAME_SERVER, "CNAME"), RRset(300, frozenset({"cdn.example.org."}))))
+
+
+def test_view_of_a_zone_with_tenants_and_sources() -> None:
+    with closing(Script()) as steps:
+        steps.create_zone({HOME: ADDRESS, Key("@", "MX"): RRset(300, frozenset({"10 mail.example.net."}))})
+        steps.publish_service(Change("shop", Key("api.apps", "CNAME"), RRset(300, frozenset({"cdn.example.org."}))))
+        steps.check_everything()
+        steps.use_internal_view("api.apps", restart=True)
+        steps.check_everything()

@@ -164,6 +164,21 @@ class Zone:
             return self.put(writer, key, RRset(old.ttl, kept))
         return self.remove(writer, [key])
 
+    # Views
+
+    def seen_through(self, own: Records) -> Records:
+        """Return the records of a view that includes this zone, and has the address and TXT records `own`."""
+
+        def is_hidden(key: Key) -> bool:
+            return any(
+                key == other
+                or key.excludes(other)
+                or (key.name == other.name and {key.type, other.type} <= ADDRESS_TYPES)
+                for other in own
+            )
+
+        return {**{key: rrset for key, rrset in self.declared.items() if not is_hidden(key)}, **own}
+
     # Whole zones
 
     def import_records(self, records: Records, *, prune: bool) -> Zone:

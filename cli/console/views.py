@@ -1,0 +1,51 @@
+"""The page for a Zone's sources and the Zone that it includes."""
+
+from __future__ import annotations
+
+from cli.api.connection import CommandError
+from cli.console.changes import _collect
+from cli.console.cluster import zone_path
+from cli.console.server import Page, Redirect, Request
+from cli.record.access import is_partial
+from cli.record.store import find_owner
+from cli.zone.views import (
+    SOURCE_FIELDS,
+    build_include_patch,
+    build_sources_patch,
+    format_sources,
+    list_other_views,
+    patch_zone,
+)
+from kube.objects import ObjectKey
+
+
+async def sources(request: Request) -> Page | Redirect:
+    client, errors = request.cluster.client, dict[str, str]()
+    zone = await request.cluster.zone(request.path)
+    if is_partial(zone):
+        raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner")
+    included = (zone["spec"].get("include") or {}).get("name", "")
+    if request.is_post:
+        with _collect(errors):
+            lines = {name: request.field(name).splitlines() for name in SOURCE_FIELDS}
+            spec = build_sources_patch(
+                zone, {name: [*filter(None, map(str.strip, each))] for name, each in lines.items()}
+            )
+            if request.field("include") != included:
+                spec |= await build_include_patch(client, zone, request.field("include") or None)
+            await patch_zone(client, zone, spec, force=False)
+            return Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
+    values = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
+    if request.is_post:
+        values = {name: request.field(name) for name in values}
+    others = [each["metadata"]["name"] for each in await list_other_views(client, zone)]
+    choices = sorted({*others, included} - {""})
+    return Page(
+        "sources",
+        422 if errors else 200,
+        zone=zone,
+        errors=errors,
+        form=values,
+        others=choices,
+        owner=find_owner(zone),
+    )

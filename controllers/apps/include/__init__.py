@@ -1,0 +1,1 @@
+"""Copies of the records that one Zone includes from another."""

@@ -1,0 +1,52 @@
+"""The text form of source selectors, and the addresses of server groups."""
+
+from __future__ import annotations
+
+import pytest
+import typer
+
+from cli.run.up import _parse_server_groups
+from cli.zone.views import build_sources_patch, format_source_selector, parse_source_selector
+from server.config import Address
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "all",
+        "ingress-class=a,b",
+        "kind=HTTPRoute gateway=edge/a,b labels=x=y,z notin (1,2),!q,r,s!=t",
+        "labels=a in (b,c)",
+    ],
+)
+def test_selector_text_survives_a_round_trip(text: str) -> None:
+    assert format_source_selector(parse_source_selector(text)) == text
+
+
+@pytest.mark.parametrize("text", ["", "public", "class=public", "labels=", "labels=a=b=c", "all kind=Service"])
+def test_invalid_selector_is_rejected(text: str) -> None:
+    with pytest.raises(ValueError, match=r"must be|needs a selector"):
+        parse_source_selector(text)
+
+
+def test_patch_replaces_only_the_given_lists() -> None:
+    zone = {"spec": {"sources": {"select": [{"labels": {"matchLabels": {"a": "b"}}}], "excludeNetworks": ["private"]}}}
+    assert build_sources_patch(zone, {"select": ["labels=a=b"], "fallback": ["all"]}) == {"sources": {"fallback": [{}]}}
+    assert build_sources_patch(zone, {"select": ["none"]}) == {"sources": {"select": None}}
+    assert build_sources_patch(zone, {"select": [], "excludeNetworks": ["none"]}) == {"sources": None}
+
+
+@pytest.mark.parametrize(
+    "texts",
+    [
+        ["a"],
+        ["default=127.0.0.1:54"],
+        ["A=127.0.0.1:54"],
+        ["a=127.0.0.1:53"],
+        ["a=127.0.0.1:54", "b=127.0.0.1:54"],
+        ["a=0.0.0.0:53"],
+    ],
+)
+def test_server_group_needs_a_name_and_its_own_address(texts: list[str]) -> None:
+    with pytest.raises(typer.BadParameter):
+        _parse_server_groups(texts, (Address("127.0.0.1", 53),))

@@ -1,0 +1,207 @@
+"""Tests for the copies that a Zone gets of the records that it includes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.group import DNSSEC_LABEL
+from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION, overrides
+from controllers.api.record_set import RecordSet
+from controllers.apps.include.controller import INCLUDED_INDEX, IncludeReconciler, attach
+from controllers.apps.include.plan import is_copy, translate
+from controllers.core.webhook.zone_sources import validate_include
+from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
+from controllers.providers.route53.contract import ENDPOINT as ROUTE53
+from kube.informer import Change
+from kube.objects import ObjectKey
+from tests.controllers.apps.caches import DELETING, NAMESPACE, Caches, status
+from zonemodel.field import Field
+from zonemodel.records import RecordType
+
+INSIDE = ObjectKey(NAMESPACE, "inside")
+ACCEPTED = status("Accepted", "True", "Accepted")
+CONFLICT = status("Accepted", "False", "RecordSetConflict")
+DENIED = status("Accepted", "False", "NotAllowedByZone")
+OTHER_ADDRESS = {"a": {"addresses": ["192.0.2.9"]}}
+COPY_LABELS = {MANAGED_BY_LABEL: INCLUDE_MANAGER}
+WAITING: dict[str, Any] = {"finalizers": []}
+
+
+class Zones(Caches):
+    """The Zone `inside`, which includes `zone`."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        attach(self.context)
+        self.reconciler = IncludeReconciler(self.context)
+        self.zone()
+        self.zone("inside", spec={"include": {"name": "zone"}})
+
+    def original(self, spec: Any = None, state: Any = ACCEPTED, name: str = "original", **metadata: Any) -> RecordSet:
+        return self.record_set(name, spec, state, **({"labels": {}} | metadata))
+
+    def member(self, name: str, spec: Any = None, state: Any = ACCEPTED, **metadata: Any) -> RecordSet:
+        return self.original({"zoneRef": INSIDE._asdict(), **(spec or {})}, state, name, **metadata)
+
+    def copy(self, name: str = "copy", **metadata: Any) -> RecordSet:
+        defaults = {"labels": COPY_LABELS, "annotations": {INCLUDED_FROM_ANNOTATION: "zone"}}
+        return self.member(name, {"zoneRef": {"name": "inside"}}, **(defaults | metadata))
+
+    def outcome(self) -> str:
+        plan = self.reconciler._plan(INSIDE, self.context.zones.get(INSIDE))
+        steps = ["update" if each.existing else "create" for each in plan.writes]
+        return " ".join(
+            [*steps, *(f"delete {each.meta.name}" for each in plan.deletions), *["warn"] * len(plan.problems)]
+        )
+
+
+@pytest.fixture
+def zones() -> Zones:
+    return Zones()
+
+
+@pytest.mark.parametrize(
+    ("original", "without_copy", "with_copy"),
+    [
+        ({}, "create", ""),
+        ({"spec": OTHER_ADDRESS}, "create", "update"),
+        ({"spec": OTHER_ADDRESS, "generation": 3}, "", ""),
+        ({"spec": OTHER_ADDRESS, "state": DENIED}, "", ""),
+        ({"spec": OTHER_ADDRESS, "state": None}, "", ""),
+        (DELETING, "", ""),
+        ({"state": CONFLICT, **WAITING}, "", "delete copy"),
+        ({"labels": COPY_LABELS}, "", "delete copy"),
+        ({"labels": {DNSSEC_LABEL: "ds"}}, "", "delete copy"),
+        ({"spec": {"provider": ROUTE53.provider.dump(), "options": {"other": 1}}}, "warn", "delete copy warn"),
+    ],
+)
+def test_copy_follows_what_the_included_zone_publishes(
+    zones: Zones, original: Any, without_copy: str, with_copy: str
+) -> None:
+    zones.original(**original)
+    assert zones.outcome() == without_copy
+    zones.copy()
+    assert zones.outcome() == with_copy
+
+
+@pytest.mark.parametrize("name", ["a", "z"])
+def test_successor_is_copied_instead_of_its_terminating_predecessor(zones: Zones, name: str) -> None:
+    if name == "z":
+        zones.original(OTHER_ADDRESS)
+    zones.original(name=name, **DELETING)
+    zones.original(OTHER_ADDRESS)
+    assert zones.outcome() == "create"
+
+
+@pytest.mark.parametrize(
+    ("rival", "without_copy", "with_copy"),
+    [
+        ({"state": CONFLICT, **WAITING}, "", "delete copy"),
+        ({"state": CONFLICT, "namespace": "shop", **WAITING}, "", "delete copy"),
+        ({"state": CONFLICT, "namespace": "intruder", **WAITING}, "create", ""),
+        ({"state": CONFLICT, "labels": {OWNER_NAMESPACE_LABEL: "intruder"}, **WAITING}, "create", ""),
+        (
+            {"state": CONFLICT, "namespace": "intruder", "labels": {OWNER_NAMESPACE_LABEL: "shop"}, **WAITING},
+            "create",
+            "",
+        ),
+        ({"namespace": "earlier", **WAITING}, "", "delete copy"),
+        ({"state": DENIED, "namespace": "revoked"}, "", "delete copy"),
+        ({"state": DENIED, "namespace": "shop", **WAITING}, "create", ""),
+        ({"state": None, "namespace": "intruder"}, "", ""),
+        ({"spec": {"type": "TXT", "a": None}}, "create", ""),
+        (DELETING, "create", ""),
+    ],
+)
+def test_only_the_owner_and_the_same_team_can_displace_a_copy(
+    zones: Zones, rival: Any, without_copy: str, with_copy: str
+) -> None:
+    zones.original(namespace="shop")
+    zones.member("rival", **rival)
+    assert zones.outcome() == without_copy
+    zones.copy()
+    assert zones.outcome() == with_copy
+
+
+@pytest.mark.parametrize(
+    ("own", "hidden"),
+    [
+        ("A", "A AAAA CNAME HTTPS"),
+        ("CNAME", "A AAAA CNAME HTTPS TXT NS DS"),
+        ("TXT", "CNAME TXT"),
+        ("NS", "CNAME NS DS"),
+    ],
+)
+def test_override_hides_what_clients_would_combine_with_it(own: str, hidden: str) -> None:
+    types = ["A", "AAAA", "CNAME", "HTTPS", "TXT", "NS", "DS"]
+    assert [each for each in types if overrides(RecordType(own), RecordType(each))] == hidden.split()
+
+
+def test_label_of_a_tenant_does_not_make_a_copy(zones: Zones) -> None:
+    assert not is_copy(zones.member("forged", namespace="shop", labels=COPY_LABELS))
+
+
+def test_copies_stay_while_the_included_zone_is_unusable_and_go_with_the_setting(zones: Zones) -> None:
+    zones.copy()
+    zones.copy("going", **DELETING)
+    zones.member("own", {"name": "own"})
+    zones.zone(spec={"domainName": "other.test"})
+    assert zones.outcome() == "warn"
+    zones.zone(spec={"secondary": {"primaries": ["192.0.2.1"]}})
+    assert zones.outcome() == "warn"
+    zones.zone("inside", spec={"include": {"name": "missing"}})
+    assert zones.outcome() == "warn"
+    zones.zone("inside", spec={"include": {"name": "missing"}}, **DELETING)
+    assert zones.outcome() == "delete copy"
+    zones.zone("inside")
+    assert zones.outcome() == "delete copy"
+
+
+@pytest.mark.parametrize(
+    ("occupant", "writes", "warnings"), [(None, 1, 0), ({}, 0, 1), ({"labels": COPY_LABELS, **DELETING}, 0, 0)]
+)
+async def test_copy_never_overwrites_another_object(zones: Zones, occupant: Any, writes: int, warnings: int) -> None:
+    zones.original()
+    (copy,) = zones.reconciler._plan(INSIDE, zones.context.zones.get(INSIDE)).writes
+    if occupant is not None:
+        zones.member(copy.key.name, {"name": "other"}, **occupant)
+    await zones.reconciler.reconcile(INSIDE)
+    recorder: Any = zones.context.recorder
+    assert (zones.client.apply.call_count, recorder.event.call_count) == (writes, warnings)
+
+
+def test_provider_options_are_translated_or_refused(zones: Zones) -> None:
+    def translated(source: Any, target: Any = None, **spec: Any) -> Any:
+        zone = zones.zone("inside", spec={"provider": target.provider.dump()} if target else {})
+        found = translate(zones.original({"provider": source.provider.dump(), **spec}).spec, zone)
+        return found and (found.ttl, found.options)
+
+    alias = {"alias": {"dnsName": "lb.example.net.", "hostedZoneID": "Z1"}}
+    assert translated(CLOUDFLARE, ttl=None, options={"ttl": "Auto", "proxied": True}) == (300, None)
+    assert translated(ROUTE53, ttl=None, a=None, options=alias) == (300, {"alias": {"dnsName": "lb.example.net."}})
+    assert translated(ROUTE53, ROUTE53, ttl=None, a=None, options=alias) == (None, alias)
+    assert translated(ROUTE53, CLOUDFLARE, options=alias) is None
+    cname = {"type": "CNAME", "a": None, "cname": {"target": "lb.example.net"}}
+    assert translated(CLOUDFLARE, name="@", **cname) is None
+    assert translated(CLOUDFLARE, **cname) == translated(CLOUDFLARE, name="@") == (300, None)
+
+
+def test_only_relevant_changes_requeue_a_zone(zones: Zones) -> None:
+    def requeued(old: Any, new: Any) -> list[ObjectKey]:
+        return list(zones.reconciler.zones_for_record_set(Change(new.key, old, new)))
+
+    assert zones.context.zones.keys_by_index(INCLUDED_INDEX, ObjectKey(NAMESPACE, "zone")) == [INSIDE]
+    original = zones.original()
+    assert requeued(original, zones.original()) == []
+    assert requeued(original, zones.original(state=DENIED)) == requeued(None, zones.member("own")) == [INSIDE]
+    zones.zone("inside")
+    assert requeued(None, zones.member("own")) == requeued(None, original) == []
+    assert requeued(None, zones.copy()) == [INSIDE]
+
+
+@pytest.mark.parametrize(("include", "errors"), [(None, 0), ({"name": "other"}, 0), ({"name": "own"}, 1), ({}, 1)])
+def test_zone_cannot_include_itself(include: Any, errors: int) -> None:
+    assert len(list(validate_include(Field("include", include), "own"))) == errors

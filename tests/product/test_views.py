@@ -1,0 +1,178 @@
+"""A public and an internal view of one domain in `dns-api up`, through the CLI, the console and DNS."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import dns.message
+import dns.query
+import dns.tsig
+import dns.update
+import dns.xfr
+import dns.zone
+import pytest
+
+from controllers.api.group import HOSTED_ZONES
+from kube.config import connect
+from kube.objects import ResourceRef
+from tests.cli.command import Cli
+from tests.cli.console.test_server import sign_in
+from tests.product.product import READY, START_S, Product
+from tests.server.client import DnsClient
+from tools.polling import TIMEOUT_S, poll_until
+from tools.ports import free_port
+from zonemodel.hosted_zone import SERVER_GROUP_LABEL
+
+DOMAIN = "views.test"
+
+
+@dataclass
+class Views:
+    """An installation with the Zones `public` and `internal`, both of which allow transfers."""
+
+    product: Product
+    inside: DnsClient
+    cli: Cli
+    console_url: str
+
+    @property
+    def outside(self) -> DnsClient:
+        return self.product.dns
+
+    def browse(self, path: str, form: dict[str, str] | None = None) -> tuple[int, str]:
+        async def send() -> tuple[int, str]:
+            async with sign_in(self.console_url) as session:
+                return await session.send(path, form)
+
+        return asyncio.run(send())
+
+    def ingress(self, name: str, ingress_class: str, address: str) -> None:
+        metadata = {"name": name, "annotations": {"external-dns.alpha.kubernetes.io/target": address}}
+        spec = {"ingressClassName": ingress_class, "rules": [{"host": f"app.{DOMAIN}"}]}
+        manifest = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+        self.cli.ok("apply", "-f", "-", stdin=json.dumps(manifest))
+
+
+@pytest.fixture(scope="module")
+def views(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Views]:
+    inside = DnsClient("127.0.0.1", free_port())
+    options = ("--server-group", f"internal={inside.host}:{inside.port}", "--console", "127.0.0.1:0")
+    product = Product(tmp_path_factory.mktemp("views"), options=options)
+    try:
+        output = product.launch()
+        assert output.until(READY, START_S), product.log.read_text()
+        cli = Cli({"KUBECONFIG": str(product.kubeconfig)})
+        cli.ok("zone", "create", DOMAIN, "--name=public", "--name-server=ns.example.net")
+        cli.ok("zone", "create", DOMAIN, "--name=internal", "--server-group=internal")
+        cli.ok("zone", "set", "public", "internal", "--allow-transfer=127.0.0.1", "--yes")
+        yield Views(product, inside, cli, re.findall(r"console +(\S+)", output.text)[0])
+        assert product.logged_errors() == ""
+    finally:
+        product.stop()
+
+
+def patch(product: Product, ref: ResourceRef, name: str, body: dict[str, Any], **options: Any) -> dict[str, Any]:
+    async def send() -> dict[str, Any]:
+        async with connect(product.kubeconfig) as client:
+            return await client.patch_merge(ref, body, namespace="default", name=name, **options)
+
+    return asyncio.run(send())
+
+
+def answer(server: DnsClient, name: str, kind: str = "A") -> list[str]:
+    reply = dns.query.udp(dns.message.make_query(f"{name}.{DOMAIN}", kind), server.host, TIMEOUT_S, server.port)
+    return sorted(str(each) for rrset in reply.answer for each in rrset)
+
+
+def transfer(server: DnsClient) -> str:
+    return dns.zone.from_xfr(dns.query.xfr(server.host, DOMAIN, port=server.port, lifetime=TIMEOUT_S)).to_text()
+
+
+def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views) -> None:
+    views.ingress("inner", "internal", "10.0.0.7")
+    views.ingress("outer", "public", "203.0.113.7")
+    poll_until(lambda: "EndpointAmbiguousZone" in views.cli.ok("events"), "a warning on the sources")
+    assert answer(views.outside, "app") == answer(views.inside, "app") == []
+
+    form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}
+    assert views.browse("/zones/default/internal/sources", form | {"select": "class=x"})[0] == 422
+    status, page = views.browse("/zones/default/internal/sources", form)
+    assert (status, ">ingress-class=internal</textarea>" in page) == (200, True)
+    poll_until(lambda: answer(views.inside, "app") == ["10.0.0.7"], "the internal address")
+    poll_until(lambda: answer(views.outside, "app") == ["203.0.113.7"], "the public address")
+    views.cli.ok("wait", "endpointrecordsets")
+    _, page = views.browse(f"/trace?name=app.{DOMAIN}")
+    decisions = re.findall(
+        r'Ingress default/(\w+)</td><td data-label="Zone">default/(\w+).*?>(\w+)</span>', page, re.DOTALL
+    )
+    assert sorted(decisions) == [
+        ("inner", "internal", "Selected"),
+        ("inner", "public", "NotSelected"),
+        ("outer", "internal", "NotSelected"),
+        ("outer", "public", "Default"),
+    ]
+    assert page.count(">Matches<") == 2
+    assert "10.0.0.7" not in views.cli.ok("zone", "history", "public") + transfer(views.outside)
+
+
+def test_included_records_follow_their_original_unless_overridden(views: Views) -> None:
+    cli = views.cli
+    assert "several Zones match" in cli.run("record", "add", f"www.{DOMAIN}", "A", "203.0.113.1").stderr
+    cli.ok("record", "add", "www", "A", "203.0.113.1", "--zone=public")
+    cli.ok("record", "add", "www", "AAAA", "2001:db8::1", "--zone=public")
+    cli.ok("record", "add", "alias", "TXT", "shared", "--zone=public")
+    cli.ok("zone", "include", "internal", "public")
+    assert answer(views.inside, "www") == ["203.0.113.1"]
+    assert "managed by Zone default/public" in cli.run("record", "delete", "www", "A", "--zone=internal").stderr
+
+    cli.ok("record", "set", "www", "A", "10.0.0.1", "--zone=internal", "--dry-run")
+    cli.ok("record", "set", "www", "A", "10.0.0.1", "--zone=internal")
+    assert (answer(views.inside, "www"), answer(views.outside, "www")) == (["10.0.0.1"], ["203.0.113.1"])
+    poll_until(lambda: answer(views.inside, "www", "AAAA") == [], "the public IPv6 address to be hidden")
+    cli.ok("record", "set", "www", "A", "203.0.113.2", "--zone=public")
+    cli.ok("record", "delete", "www", "A", "--zone=internal")
+    poll_until(lambda: answer(views.inside, "www") == ["203.0.113.2"], "the included record")
+    cli.ok("zone", "include", "internal", "none")
+    assert answer(views.inside, "alias", "TXT") == []
+
+
+def test_update_key_works_only_through_its_own_group(views: Views) -> None:
+    secret = re.findall(r'secret "(.*)"', views.cli.ok("key", "create", "dhcp", "--zone=internal"))[0]
+    views.cli.ok("wait", "updatekey/dhcp", "--for=condition=Accepted")
+    assert str(views.inside.port) in views.cli.ok("key", "show", "dhcp", "--format=lego")
+    key = dns.tsig.Key("dhcp.default", secret)
+
+    def send(server: DnsClient) -> str:
+        update = dns.update.UpdateMessage(DOMAIN, keyring=key)
+        update.add("laptop", 60, "A", "10.0.0.99")
+        return dns.query.tcp(update, server.host, TIMEOUT_S, server.port).rcode().name
+
+    assert (send(views.outside), send(views.inside)) == ("REFUSED", "NOERROR")
+    assert "10.0.0.99" in transfer(views.inside)
+    assert "10.0.0.99" not in transfer(views.outside)
+    with pytest.raises(dns.xfr.TransferError):
+        list(dns.query.xfr(views.outside.host, DOMAIN, port=views.outside.port, keyring=key, lifetime=TIMEOUT_S))
+
+
+def test_snapshot_returns_to_its_group_if_its_label_is_changed(views: Views) -> None:
+    views.cli.ok("record", "add", "nas", "A", "10.0.0.5", "--zone=internal")
+    relabel = {"metadata": {"labels": {SERVER_GROUP_LABEL: "other"}}}
+    uid = patch(views.product, HOSTED_ZONES, "internal", relabel)["metadata"]["uid"]
+    poll_until(lambda: uid not in views.cli.ok("get", "hostedzones", "-o", "json"), "the deletion")
+    poll_until(lambda: answer(views.inside, "nas") == ["10.0.0.5"], "the zone")
+    zone_class = json.loads(views.cli.ok("get", "zoneclass", "internal", "-o", "json"))
+    zone_class["metadata"] = {"name": "internal"}
+    zone_class["spec"]["parameters"]["serverGroup"] = "other"
+    assert "immutable" in views.cli.run("apply", "--force", "-f", "-", stdin=json.dumps(zone_class)).stderr
+
+
+def test_zone_waits_for_the_servers_of_its_own_group(views: Views) -> None:
+    views.cli.ok("zone", "create", DOMAIN, "--server-group=absent", "--name-server=ns.example.net", "--no-wait")
+    poll_until(lambda: re.search(r"ProviderUnavailable .* absent", views.cli.ok("zone", "list")), "the status")
+    views.cli.ok("zone", "delete", f"{DOMAIN}-absent")
+    views.cli.ok("verify", "internal")
