@@ -58,7 +58,7 @@ COMMAND_EXTRAS: Final = {"manager": "standalone"}
 """Commands that use several extras, and the extra that installs all of them."""
 
 
-def build_app(command_name: str | None) -> typer.Typer:
+def build_app(command_name: str | None, subcommand: str = "") -> typer.Typer:
     """Build the CLI, loading only `command_name`. The other commands are placeholders for the help output."""
     app = typer.Typer(
         name="dns-api",
@@ -71,7 +71,9 @@ def build_app(command_name: str | None) -> typer.Typer:
     )
     app.callback()(_global_options)
     for name, (module, text) in COMMANDS.items():
-        if name == command_name:
+        if name == command_name == "zone":  # Its subcommands are imported on demand too.
+            importlib.import_module(module).register(app, subcommand)
+        elif name == command_name:
             importlib.import_module(module).register(app)
         else:
             app.command(name, help=text)(_placeholder_command)
@@ -117,11 +119,12 @@ def main(arguments: Sequence[str] | None = None) -> None:
         atexit.register(gc.freeze)
     args = list(sys.argv[1:] if arguments is None else arguments)
     command_name = next((arg for arg in args or _completion_args() if not arg.startswith("-")), "")
+    subcommand = args[1] if args[:1] == [command_name] and len(args) > 1 else ""
     try:
         with exit_on_missing_extra(f"dns-api {command_name}", COMMAND_EXTRAS.get(command_name)):
             if arguments is None and command_name in QUICK_COMMANDS:
                 prepare_quick_command(command_name)
-            build_app(command_name)(args, prog_name="dns-api")
+            build_app(command_name, subcommand)(args, prog_name="dns-api")
     except KeyboardInterrupt:  # The command has not installed its own signal handlers.
         raise SystemExit(EXIT_INTERRUPTED) from None
     except OSError as error:

@@ -8,7 +8,15 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.api.connection import CommandError, Connection, ContextOption, KubeconfigOption, connect, run_with_client
+from cli.api.connection import (
+    CommandError,
+    Connection,
+    ContextOption,
+    KubeconfigOption,
+    SystemNamespaceOption,
+    connect,
+    run_with_client,
+)
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_data, with_option_groups
 from cli.name_server import NewServer, find_credential, issue_credential, list_name_servers, revoke_credential
 from cli.record.command import wait_error, with_progress
@@ -16,7 +24,6 @@ from cli.record.published import is_generated
 from cli.record.values import parse_name
 from cli.run.server import parse_server_group
 from cli.table import TableWriter
-from cli.verify import SystemNamespaceOption
 from cli.zone.manifests import Manifest, class_key
 from cli.zone.setting import NAME_SERVERS, ListMode
 from cli.zone.settings import SettingsPlan, apply_settings, check_settings, plan_settings, wait_for_settings

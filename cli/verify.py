@@ -10,7 +10,7 @@ from typing import Annotated, Any, Final
 import dns.rdatatype
 import typer
 
-from cli.api.connection import CommandError, ConnectionFlags, run_with_client
+from cli.api.connection import CommandError, ConnectionFlags, SystemNamespaceOption, run_with_client
 from cli.api.installation import installed_name
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.record.access import Reader
@@ -52,10 +52,6 @@ from zonemodel.records import RecordBodies, RecordType
 
 SERVER_SERVICE: Final = "dns-api-server"
 SERVER_SELECTOR: Final = f"{SERVICE_LABEL}={SERVER_SERVICE}"
-
-SystemNamespaceOption = Annotated[
-    str, typer.Option(envvar="POD_NAMESPACE", metavar="NAME", help="Namespace where dns-api is installed.")
-]
 
 
 async def list_ready_servers(client: Client, namespace: str, group: str = DEFAULT_SERVER_GROUP) -> tuple[Server, ...]:

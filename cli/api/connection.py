@@ -110,6 +110,9 @@ NamespaceOption = Annotated[
         "--namespace", "-n", metavar="NAME", help="Namespace to use. Default: the context's namespace, or `default`."
     ),
 ]
+SystemNamespaceOption = Annotated[
+    str, typer.Option(envvar="POD_NAMESPACE", metavar="NAME", help="Namespace where dns-api is installed.")
+]
 AllNamespacesOption = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Include all namespaces.")]
 SelectorOption = Annotated[
     str | None, typer.Option("--selector", "-l", metavar="LABELS", help="Label selector, such as app=web,tier!=test.")

@@ -13,12 +13,18 @@ from typing import Annotated, Final
 import orjson
 import typer
 
-from cli.api.connection import ContextOption, KubeconfigOption, connect, print_error, run_with_client
+from cli.api.connection import (
+    ContextOption,
+    KubeconfigOption,
+    SystemNamespaceOption,
+    connect,
+    print_error,
+    run_with_client,
+)
 from cli.console import changes, dnssec, keys, pages, settings, views
 from cli.console.cluster import Cluster
 from cli.console.server import LIMITS, Console, View
 from cli.run.logs import LogFormat, LogLevel, configure_logging
-from cli.verify import SystemNamespaceOption
 from kube.client import Client
 from kube.errors import ConfigError
 from kube.http_server import HttpListener

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from cli.api.connection import ContextOption, KubeconfigOption, connect, run_with_client
+from cli.api.connection import ContextOption, KubeconfigOption, SystemNamespaceOption, connect, run_with_client
 from cli.doctor.finding import Finding, failed, format_findings, from_api_error, is_healthy, ok
 from cli.doctor.installation import (
     check_admission,
@@ -22,7 +22,6 @@ from cli.doctor.storage import check_storage
 from cli.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
 from cli.flags import OutputFormat, OutputFormatOption, print_data
 from cli.record.access import Reader
-from cli.verify import SystemNamespaceOption
 from kube.client import Client
 from kube.errors import KubeError
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -16,18 +17,9 @@ from cli.flags import with_option_groups
 from cli.record.access import Reader
 from cli.record.published import is_generated, read_pages
 from cli.record.store import get_zone
-from cli.zone.apply import EXIT_SKIPPED
-from cli.zone.approval_command import confirm_command
 from cli.zone.arguments import ZONE_HELP
-from cli.zone.eviction_command import evict_command
 from cli.zone.exporter import ALIAS_WARNING, ExportOptions, ZoneExportError, export_zone
-from cli.zone.history_command import history_command, rollback_command
-from cli.zone.import_command import IMPORT_HELP, import_command
-from cli.zone.lifecycle_command import create_command, delete_command, list_command, undelete_command
 from cli.zone.manifests import Manifest, ManifestError, load_manifests
-from cli.zone.secondary_command import convert_command
-from cli.zone.settings_command import set_command, show_command
-from cli.zone.views_command import include_command, sources_command
 from controllers.api.group import HOSTED_ZONES, RECORD_SETS, ZONE_CLASSES, ZONES
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
@@ -94,6 +86,7 @@ def _type_meta(ref: ResourceRef) -> dict[str, str]:
 
 
 EXIT_ERROR: Final = 1
+EXIT_SKIPPED: Final = 3
 
 _EXPORT_HELP: Final = (
     "Export a Zone and its RecordSets as a zone file (RFC 1035).\n\n"
@@ -109,32 +102,43 @@ ReadObjects = Callable[[ZoneQuery], Sequence[Manifest]]
 """Fetches a Zone and its related objects."""
 
 
-def register(app: typer.Typer) -> None:
-    app.add_typer(build_zone_app(read_zone_objects))
+_MODULES: Final = {
+    "create": "cli.zone.lifecycle_command",
+    "list": "cli.zone.lifecycle_command",
+    "show": "cli.zone.settings_command",
+    "set": "cli.zone.settings_command",
+    "sources": "cli.zone.views_command",
+    "include": "cli.zone.views_command",
+    "confirm": "cli.zone.approval_command",
+    "convert": "cli.zone.secondary_command",
+    "delete": "cli.zone.lifecycle_command",
+    "undelete": "cli.zone.lifecycle_command",
+    "history": "cli.zone.history_command",
+    "rollback": "cli.zone.history_command",
+    "evict": "cli.zone.eviction_command",
+    "import": "cli.zone.import_command",
+}
+"""The module of each subcommand. It defines the function NAME_command, and may replace its docstring with NAME_HELP."""
 
 
-def build_zone_app(read_objects: ReadObjects) -> typer.Typer:
-    """Build the command group. `export` calls `read_objects` when no manifest files are given."""
+def register(app: typer.Typer, subcommand: str = "") -> None:
+    app.add_typer(build_zone_app(read_zone_objects, subcommand))
+
+
+def build_zone_app(read_objects: ReadObjects, subcommand: str = "") -> typer.Typer:
+    """Build the command group. `export` calls `read_objects` when no manifest files are given.
+
+    If `subcommand` names one, the modules of the others are not imported. That of `import` loads every provider.
+    """
     commands = typer.Typer(
         name="zone", help="Create, configure, import, export and roll back zones.", no_args_is_help=True
     )
-    for name, command in (
-        ("create", create_command),
-        ("list", list_command),
-        ("show", show_command),
-        ("set", set_command),
-        ("sources", sources_command),
-        ("include", include_command),
-        ("confirm", confirm_command),
-        ("convert", convert_command),
-        ("delete", delete_command),
-        ("undelete", undelete_command),
-    ):
-        commands.command(name)(with_option_groups(command))
-    commands.command("history")(with_option_groups(history_command))
-    commands.command("rollback")(with_option_groups(rollback_command))
-    commands.command("evict")(with_option_groups(evict_command))
-    commands.command("import", help=IMPORT_HELP)(with_option_groups(import_command))
+    is_known = subcommand in (*_MODULES, "export")
+    for name, module_name in _MODULES.items():
+        if name == subcommand or not is_known:
+            module = importlib.import_module(module_name)
+            text = getattr(module, f"{name.upper()}_HELP", None)
+            commands.command(name, help=text)(with_option_groups(getattr(module, f"{name}_command")))
 
     @commands.command("export", help=_EXPORT_HELP)
     def export_command(

@@ -10,12 +10,20 @@ from typing import Annotated, Final
 
 import typer
 
-from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, format_api_error, run_with_client
+from cli.api.connection import (
+    CommandError,
+    ContextOption,
+    KubeconfigOption,
+    SystemNamespaceOption,
+    connect,
+    format_api_error,
+    run_with_client,
+)
 from cli.dns_client import QueryError, Transport, read_tsig_key, resolve_server, transfer_zone
 from cli.flags import parse_duration
 from cli.providers import find_registration
 from cli.remote import REMOTE_FLAGS, RemoteFlags
-from cli.verify import SystemNamespaceOption, VerifyRequest, parse_server_option
+from cli.verify import VerifyRequest, parse_server_option
 from cli.zone.apply import EXIT_SKIPPED, ImportOptions, apply_import, plan_import
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.formats.master_file import read_master_text

@@ -28,7 +28,6 @@ from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import ZoneClass, parse_zone_class
 from controllers.core.declaration.grant import evaluate_zone_grant
-from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL
 from controllers.providers.hosted.config import BINDING
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
@@ -270,6 +269,8 @@ def _is_eligible(zone_class: ZoneClass, request: ZoneRequest, namespace_labels: 
         return False
     if group_of_class(zone_class) != request.server_group:
         return False
+    from controllers.providers.external.config import PROVIDER_NAME as EXTERNAL  # Slow to import.
+
     if zone_class.spec.provider.name == EXTERNAL and request.provider is None:
         return False  # It only observes DNS, so nobody would serve the zone.
     if DEDICATED_ANNOTATION in zone_class.meta.annotations and not is_dedicated(zone_class, request.domain):

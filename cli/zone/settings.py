@@ -30,7 +30,6 @@ from cli.record.glue import build_glue
 from cli.record.published import is_generated
 from cli.record.store import Owner, Record, find_owner, list_records
 from cli.record.values import InputError
-from cli.verify import list_ready_servers
 from cli.zone.builder import head_from_parameters
 from cli.zone.lifecycle import zones_of_class
 from cli.zone.manifests import Manifest, class_key, zone_ref_key
@@ -326,6 +325,8 @@ async def wait_for_settings(
 async def _wait_for_header(
     client: Client, zone: Manifest, header: ZoneHeader, timeout_s: float, system_namespace: str
 ) -> list[str]:
+    from cli.verify import list_ready_servers  # Loads the controllers.
+
     # The Zone's conditions do not tell which generation of the class they describe, but the snapshot does.
     if snapshot := await read_snapshot(client, zone):
         live: list[str] = []

@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from cli.api.conditions import pending_reasons
-from cli.api.connection import CommandError, run_with_client
+from cli.api.connection import CommandError, SystemNamespaceOption, run_with_client
 from cli.backup import dnssec_status
 from cli.flags import OutputFormat, print_data
 from cli.output import escape_line
@@ -17,7 +17,6 @@ from cli.record.apex import read_apex_records
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
 from cli.record.store import get_zone, guard_message, list_records, summarize_status
 from cli.table import TableWriter
-from cli.verify import SystemNamespaceOption
 from cli.zone.arguments import WholeClassOption, YesOption, ZoneArgument, require_confirmation
 from cli.zone.delegation import Delegation, build_delegation
 from cli.zone.manifests import Manifest, class_key

@@ -94,7 +94,7 @@ def test_interrupt_during_startup_exits_with_code_130(monkeypatch: pytest.Monkey
 def test_pid_1_exits_on_sigterm_during_startup(monkeypatch: pytest.MonkeyPatch) -> None:
     """The kernel does not deliver unhandled signals to PID 1."""
     monkeypatch.setattr("os.getpid", lambda: 1)
-    monkeypatch.setattr("cli.main.build_app", lambda _: lambda _, **_named: signal.raise_signal(signal.SIGTERM))
+    monkeypatch.setattr("cli.main.build_app", lambda *_: lambda _, **_named: signal.raise_signal(signal.SIGTERM))
     before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
     try:
         with pytest.raises(SystemExit, match="143"):

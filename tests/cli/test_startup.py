@@ -54,7 +54,7 @@ def start(*arguments: str, **environment: str) -> Any:
     return json.loads(done.stdout.splitlines()[-1])
 
 
-@pytest.mark.parametrize("command", ["record list"])
+@pytest.mark.parametrize("command", ["record list", "zone list", "zone show"])
 def test_everyday_command_skips_slow_work(command: str) -> None:
     state = start(*command.split())
     assert SLOW_IMPORTS.intersection(state["modules"]) == set(), "to find the importer, use `python -X importtime`"

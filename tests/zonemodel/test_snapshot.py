@@ -162,7 +162,7 @@ def test_page_count_is_a_power_of_two_and_keeps_pages_within_bounds(size: int, c
     assert page_count_for(size, count) == count, "page count must be stable"
 
 
-@pytest.mark.parametrize("count", [2, 4, 8, 64])
+@pytest.mark.parametrize("count", [2, 4, 8, 32])
 def test_page_count_is_stable_near_size_boundary(count: int) -> None:
     boundary = count * PAGE_TARGET_BYTES
     assert page_count_for(boundary + 1, count) == count

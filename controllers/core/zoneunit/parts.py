@@ -210,7 +210,8 @@ _ESCAPED_BY_GO: Final = tuple(character.encode() for character in "<>&\u2028\u20
 def estimate_size_bytes(item: UnitRecordSet, result: UnitRecordSetStatus | None = None) -> int:
     """Return the bytes that an item occupies in etcd, including its result and their managedFields.
 
-    The item and `result` are measured. A missing result, and managedFields, are estimated.
+    The item and `result` are measured. A missing result, and managedFields, are estimated. The controllers clear
+    managedFields, but a part has them when it is created, and again if someone applies it.
     """
     key_bytes = len(item.record_set_namespace) + len(item.record_set_name)
     result_bytes = _RESULT_BYTES + key_bytes + _routing_result_bytes(item)

@@ -62,7 +62,7 @@ def test_small_zone_is_inline_and_large_zone_is_paged() -> None:
     assert layout_of([text(1)]).pages == ()
     large = layout_of([text(number) for number in range(300)])
     assert large.inline == ()
-    assert 64 < len(large.pages) <= large.page_count == 128
+    assert 32 < len(large.pages) <= large.page_count == 64
     assert infer_page_count(len(large.pages)) == large.page_count
 
 
