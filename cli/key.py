@@ -96,7 +96,9 @@ def create_command(
     ] = None,
     output: Annotated[
         KeyFormat | None,
-        typer.Option("--output", "-o", "--format", help="The client to configure. Default: nsupdate, or dyndns."),
+        typer.Option(
+            "--output", "-o", "--format", help="Output format: the client to configure. Default: nsupdate, or dyndns."
+        ),
     ] = None,
     server: ServerOption = None,
     *,
@@ -204,7 +206,9 @@ def show_command(
     name: NameArgument,
     output: Annotated[
         KeyFormat | None,
-        typer.Option("--output", "-o", "--format", help="Print this client's configuration, including the secret."),
+        typer.Option(
+            "--output", "-o", "--format", help="Output format: a client's configuration, including the secret."
+        ),
     ] = None,
     server: ServerOption = None,
     *,
