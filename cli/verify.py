@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Annotated, Any, Final
 
+import dns.message
 import dns.rdatatype
 import typer
 
 from cli.api.connection import CommandError, ConnectionFlags, SystemNamespaceOption, run_with_client
 from cli.api.installation import installed_name
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
+from cli.progress import ProgressCallback, ignore_progress
 from cli.record.access import Reader
 from cli.record.store import get_zone
 from cli.table import TableWriter
@@ -26,8 +29,8 @@ from controllers.api.zone_class import parse_zone_class
 from controllers.core.zoneunit.inputs import class_key_of
 from controllers.core.zoneunit.parts import build_item
 from controllers.probe.address import Address, ServerName, parse_server
-from controllers.probe.answer import Answer, AnswerKind, ProbeRecord, build_question
-from controllers.probe.client import NetworkDnsClient
+from controllers.probe.answer import Answer, AnswerKind, ProbeRecord, Question, build_question
+from controllers.probe.client import QUERIES_PER_S, DnsClient, NetworkDnsClient
 from controllers.probe.prober import ProbePlan, Prober
 from controllers.probe.round import ProbeRound, Server
 from controllers.providers.external.comparison import (
@@ -44,6 +47,7 @@ from controllers.providers.hosted.servers import SERVICE_LABEL, live_endpoints, 
 from kube.client import Client
 from kube.errors import Forbidden, NotFound
 from kube.objects import ObjectKey
+from kube.ratelimit import KeyedRateLimiter, RateLimitPolicy
 from kube.text import format_list, pluralize
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_service
 from zonemodel.hosted_zone import GROUP as HOSTED
@@ -193,6 +197,7 @@ def _truncate(text: str) -> str:
 
 
 MAX_LISTED_SERVERS: Final = 16
+OWN_SERVER_QUERIES_PER_S: Final = 20_000.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,7 +271,33 @@ def parse_server_option(text: str, option: str) -> Address | ServerName:
         raise typer.BadParameter(str(error), param_hint=option) from error
 
 
-async def verify_zone(client: Client, request: VerifyRequest) -> Comparison:
+class _CountingClient:
+    """A DnsClient that reports its progress. It expects `per_server` queries for each server that it has seen."""
+
+    def __init__(self, client: DnsClient, per_server: int, on_progress: ProgressCallback) -> None:
+        self._client, self._per_server, self._on_progress = client, per_server, on_progress
+        self._answers: Counter[Address] = Counter()
+
+    async def query(
+        self, server: Address, question: Question, timeout_s: float, *, recursion: bool = False
+    ) -> dns.message.Message | Answer:
+        reply = await self._client.query(server, question, timeout_s, recursion=recursion)
+        if not recursion:
+            self._answers[server] += 1
+            total = self._per_server * len(self._answers)
+            self._on_progress("answers compared", min(self._answers.total(), total), total)
+        return reply
+
+
+def query_rate_per_s(provider: str, plan: ProbePlan) -> float:
+    """Return the limit for each server. Those of a delegation may belong to others, even if the zone is hosted."""
+    are_own_servers = provider == HOSTED and bool(plan.servers or plan.name_servers)
+    return OWN_SERVER_QUERIES_PER_S if are_own_servers else QUERIES_PER_S
+
+
+async def verify_zone(
+    client: Client, request: VerifyRequest, on_progress: ProgressCallback = ignore_progress
+) -> Comparison:
     zone = await _get_zone(client, request)
     all_claims = await _list_record_sets(client, zone)
     claims = [claim for claim in all_claims if has_body(claim)]
@@ -274,7 +305,9 @@ async def verify_zone(client: Client, request: VerifyRequest) -> Comparison:
     warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not has_body(claim)]
     desired = [desired_record_set(claim, zone.spec.domain_name) for claim in claims]
     plan = await build_probe_plan(client, zone, claims, request)
-    found = await Prober(NetworkDnsClient(), ExternalConfig().port).probe(plan)
+    limiter = KeyedRateLimiter(RateLimitPolicy(query_rate_per_s(zone.spec.provider.name, plan)))
+    dns_client = _CountingClient(NetworkDnsClient(limiter), len(claims), on_progress)
+    found = await Prober(dns_client, ExternalConfig().port).probe(plan)
     warnings += found.errors
     if skipped := found.unqueried_servers():
         warnings.append(f"name servers listed at the apex were not queried: {format_list(skipped, MAX_LISTED_SERVERS)}")

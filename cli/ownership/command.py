@@ -25,9 +25,9 @@ from cli.ownership.report import (
     print_migration,
     print_release,
     print_restoration,
-    show_progress,
     state_to_json,
 )
+from cli.progress import show_progress
 from cli.remote import REMOTE_FLAGS, RemoteFlags
 from ownership.backends.protocol import Backend
 from ownership.backends.rfc2136 import Rfc2136Backend

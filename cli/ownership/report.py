@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-import sys
-import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Final
 
 import typer
-from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeRemainingColumn
-from rich.progress import Progress as Bar
 
 from cli.flags import OutputFormat, print_data
-from cli.output import escape_line, unescaped_stderr
+from cli.output import escape_line
 from cli.table import TableWriter
 from kube.text import pluralize
 from ownership.entry import Entry
@@ -24,7 +18,6 @@ from ownership.legacy import (
     LegacyMarker,
     MigrationPlan,
     MigrationResult,
-    ProgressCallback,
     RestoreResult,
     fits_zone,
     name_markers,
@@ -302,37 +295,3 @@ def print_lines(lines: Iterable[str], *, err: bool = False) -> None:
     """Print lines with control characters escaped, because zone data is untrusted."""
     for line in lines:
         typer.echo(escape_line(line), err=err)
-
-
-_LINE_PERIOD_S: Final = 5.0
-
-
-@contextmanager
-def show_progress() -> Iterator[ProgressCallback]:
-    """Show progress on standard error: a bar on a terminal, otherwise periodic lines."""
-    if not sys.stderr.isatty():
-        yield _line_progress()
-        return
-    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
-    terminal = Console(file=unescaped_stderr())  # The bar moves the cursor, which sys.stderr would escape.
-    with Bar(*columns, console=terminal, transient=True, redirect_stdout=False, redirect_stderr=False) as bar:
-        tasks = {}
-
-        def on_progress(description: str, done: int, total: int) -> None:
-            if description not in tasks:
-                tasks[description] = bar.add_task(description, total=total)
-            bar.update(tasks[description], completed=done, total=total)
-
-        yield on_progress
-
-
-def _line_progress() -> ProgressCallback:
-    last_s = time.monotonic()
-
-    def on_progress(description: str, done: int, total: int) -> None:
-        nonlocal last_s
-        if time.monotonic() - last_s >= _LINE_PERIOD_S:
-            last_s = time.monotonic()
-            typer.echo(f"{description}: {done:,} of {total:,}", err=True)
-
-    return on_progress

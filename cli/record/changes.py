@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from cli.api.conditions import ConditionGoal, DeletionGoal, WaitState, find_condition, is_current, pending_reasons
 from cli.api.connection import CommandError
 from cli.objects.apply import FIELD_MANAGER as APPLY_MANAGER
+from cli.progress import ProgressCallback, counted, ignore_progress
 from cli.record.access import Reader, is_partial
 from cli.record.glue import Glue
 from cli.record.rejection import explain_rejection
@@ -432,7 +433,12 @@ def _overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -
 
 
 async def apply_changes(
-    client: Client, changes: Sequence[Change], manager: str | None = None, *, is_checked: bool = False
+    client: Client,
+    changes: Sequence[Change],
+    manager: str | None = None,
+    *,
+    is_checked: bool = False,
+    on_progress: ProgressCallback = ignore_progress,
 ) -> list[Change]:
     """Write changes and return them as stored. Raises Conflict or AlreadyExists after a concurrent edit.
 
@@ -442,15 +448,24 @@ async def apply_changes(
     if len(changes) > 1 and not is_checked:  # Do not stop halfway because of an invalid or forbidden change.
         await check_changes(client, changes, manager)
     writes = [each for each in changes if each.new]
-    written = await map_concurrently(partial(_write, client, manager=manager), writes, MAX_CONCURRENT_WRITES)
+    write = counted(partial(_write, client, manager=manager), "record sets saved", len(writes), on_progress)
+    written = await map_concurrently(write, writes, MAX_CONCURRENT_WRITES)
     deletions = [each for each in changes if not each.new]
     await _delete_predecessors(client, deletions, [each.record for each in written if not each.old], manager)
     return written + deletions
 
 
-async def check_changes(client: Client, changes: Sequence[Change], manager: str | None = None) -> None:
+async def check_changes(
+    client: Client,
+    changes: Sequence[Change],
+    manager: str | None = None,
+    on_progress: ProgressCallback = ignore_progress,
+) -> None:
     """Validate and authorize changes on the API server without making them. Raises KubeError."""
-    await map_concurrently(partial(_write, client, manager=manager, dry_run=True), changes, MAX_CONCURRENT_WRITES)
+    check = partial(_write, client, manager=manager, dry_run=True)
+    await map_concurrently(
+        counted(check, "record sets checked", len(changes), on_progress), changes, MAX_CONCURRENT_WRITES
+    )
 
 
 async def _delete_predecessors(
@@ -496,7 +511,9 @@ def is_served(obj: Manifest | None) -> WaitState:
     return WaitState(status == "Programmed", reason, is_rejected(obj) and not is_overriding)
 
 
-async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s: float) -> list[str]:
+async def wait_for_changes(
+    client: Client, changes: Sequence[Change], timeout_s: float, on_progress: ProgressCallback = ignore_progress
+) -> list[str]:
     """Wait until the result of `apply_changes` is served. Returns a message for each RecordSet that is not."""
     deleted = [each.record.manifest for each in changes if not each.new]
     vacated = {name for each in deleted for name in _claimed_names(each)}
@@ -508,7 +525,7 @@ async def wait_for_changes(client: Client, changes: Sequence[Change], timeout_s:
         return replace(is_served(obj), terminal=False) if waiting else is_served(obj)
 
     unserved = await wait_for(
-        client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s
+        client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s, on_progress
     )
     return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
 
@@ -524,19 +541,31 @@ async def wait_for(
     objects: Sequence[Manifest],
     check: Callable[[Manifest | None], WaitState],
     timeout_s: float,
+    on_progress: ProgressCallback = ignore_progress,
 ) -> list[str]:
     """Wait for stored objects to pass `check`, and return a message for each one that does not."""
     uids = {ObjectKey.parse(each): each["metadata"]["uid"] for each in objects}
     states = dict.fromkeys(uids, WaitState(False, "not seen yet"))
 
+    pending = set(uids)
+
     async def watch(namespace: str) -> None:
-        keys, live = [key for key in uids if key.namespace == namespace], dict[ObjectKey, Manifest | None]()
-        scope = WatchScope(ref, namespace, keys[0].name if len(keys) == 1 else "")
+        keys = {key for key in uids if key.namespace == namespace}
+        scope = WatchScope(ref, namespace, next(iter(keys)).name if len(keys) == 1 else "")
+        # An object that the first list lacks is already gone. After that, only what has changed is checked again.
+        changed: dict[ObjectKey, Manifest | None] = dict.fromkeys(keys)
         async with aclosing(list_and_watch(client, scope)) as batches:
             async for batch in batches:
-                live |= {key: obj if obj and obj["metadata"]["uid"] == uids.get(key) else None for key, obj in batch}
-                states.update({key: check(live.get(key)) for key in keys})
-                if not (keys := [key for key in keys if not (states[key].reached or states[key].terminal)]):
+                changed.update(batch)
+                for key in keys.intersection(changed):
+                    obj = changed[key]
+                    states[key] = check(obj if obj and obj["metadata"]["uid"] == uids[key] else None)
+                    if states[key].reached or states[key].terminal:
+                        keys.remove(key)
+                        pending.remove(key)
+                changed.clear()
+                on_progress("record sets served", len(uids) - len(pending), len(uids))
+                if not keys:
                     return
 
     with suppress(TimeoutError):

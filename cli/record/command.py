@@ -17,6 +17,7 @@ from cli.api.conditions import WaitState
 from cli.api.connection import AllNamespacesOption, CommandError, ConnectionFlags, run_with_client
 from cli.flags import OutputFormat, OutputFormatOption, parse_duration, print_objects, with_option_groups
 from cli.output import escape_line
+from cli.progress import ProgressCallback
 from cli.record.access import Reader, is_partial
 from cli.record.apex import ApexRecord, read_apex_records
 from cli.record.changes import (
@@ -157,6 +158,7 @@ async def wait_unless_blocked(
     timeout_s: float,
     *,
     discard: bool = False,
+    on_progress: ProgressCallback | None = None,
 ) -> None:
     """Wait until changes are served. Raises CommandError on timeout, or as soon as the change guard blocks them.
 
@@ -174,7 +176,10 @@ async def wait_unless_blocked(
                 return guard_message(await client.get(ZONES, **ObjectKey.parse(zone)._asdict()))
         return ""
 
-    served = asyncio.create_task(with_progress(wait_for_changes(client, written, timeout_s)))
+    if on_progress:
+        served = asyncio.create_task(wait_for_changes(client, written, timeout_s, on_progress))
+    else:
+        served = asyncio.create_task(with_progress(wait_for_changes(client, written, timeout_s)))
     blocked = asyncio.create_task(find_block())
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)

@@ -10,14 +10,15 @@ from typing import Final
 import typer
 
 from cli.api.conditions import ConditionGoal, WaitState
-from cli.api.connection import CommandError
+from cli.api.connection import CommandError, defer_warnings, print_warnings
 from cli.objects.apply import FIELD_MANAGER
+from cli.progress import ProgressCallback, show_progress
 from cli.providers import record_style
 from cli.record.changes import Change, ZoneEditor, apply_changes, check_changes, format_diff, is_served, wait_for
-from cli.record.command import wait_error, wait_unless_blocked, with_progress
+from cli.record.command import wait_error, wait_unless_blocked
 from cli.record.glue import Glue, build_glue, glue_of, header_of, read_zone_class
 from cli.record.store import Record, find_owner, list_records, require_writable
-from cli.verify import VerifyRequest, relies_on_delegation, verify_zone
+from cli.verify import Comparison, VerifyRequest, relies_on_delegation, verify_zone
 from cli.zone.builder import Apex, ImportTarget, ZoneImportError, read_apex, source_header
 from cli.zone.convergence import RecordsPlan, format_glue, format_header, plan_records
 from cli.zone.importer import ZoneImport, format_problems, format_summary, import_zone
@@ -105,17 +106,39 @@ async def apply_import(
         save(replace(plan.result, zone_manifests=zone_manifests), target.zone_class)
     for line in _format_plan(plan):
         typer.echo(line)
-    await _check(client, plan)
+    with defer_warnings() as headers:
+        try:
+            with show_progress() as on_progress:
+                comparison = await _carry_out(client, plan, options, on_progress)
+        finally:
+            print_warnings(_unreported(headers, plan.result))
+
     exit_code = EXIT_SKIPPED if plan.result.skipped else 0
     if options.dry_run:
         typer.echo("nothing was changed because of --dry-run", err=True)
         return exit_code
-    zone = await _write(client, plan, options.timeout_s)
-    if plan.deferred:
+    if comparison is None:
         return await apply_import(client, source, request, options)
     for line in format_summary(plan.result):
         typer.echo(line, err=True)
-    return await _compare(client, zone, plan.result, options.verify) or exit_code
+    return _report_comparison(comparison, plan) or exit_code
+
+
+async def _carry_out(
+    client: Client, plan: ImportPlan, options: ImportOptions, on_progress: ProgressCallback
+) -> Comparison | None:
+    """Check and write a plan, and compare the answers. Returns None after a dry run, or if aliases are deferred."""
+    await _check(client, plan, on_progress)
+    if options.dry_run:
+        return None
+    zone = await _write(client, plan, options.timeout_s, on_progress)
+    return None if plan.deferred else await _compare(client, zone, options.verify, on_progress)
+
+
+def _unreported(headers: Sequence[str], result: ZoneImport) -> set[str]:
+    """Drop the API server's warnings that the plan has already given, together with the name of their record."""
+    reported = {each.partition(": ")[2].replace('"', "") for each in result.warnings}
+    return {each for each in headers if each.partition(" - ")[2].replace('\\"', "").replace('"', "") not in reported}
 
 
 async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, options: ImportOptions) -> ImportPlan:
@@ -314,15 +337,15 @@ async def _patch_class(client: Client, plan: ImportPlan, *, dry_run: bool) -> No
         await client.patch_merge(ZONE_CLASSES, patch, **class_key(plan.zone)._asdict(), dry_run=dry_run)
 
 
-async def _check(client: Client, plan: ImportPlan) -> None:
+async def _check(client: Client, plan: ImportPlan, on_progress: ProgressCallback) -> None:
     """Let the API server validate and authorize every write before the first one is made."""
     if plan.new_objects:
         await create_zone(client, plan.new_objects, dry_run=True)
     await _patch_class(client, plan, dry_run=True)
-    await check_changes(client, plan.records.changes, FIELD_MANAGER)
+    await check_changes(client, plan.records.changes, FIELD_MANAGER, on_progress)
 
 
-async def _write(client: Client, plan: ImportPlan, timeout_s: float) -> Manifest:
+async def _write(client: Client, plan: ImportPlan, timeout_s: float, on_progress: ProgressCallback) -> Manifest:
     """Carry out a plan, wait until it is served, and return the Zone."""
     zone = plan.zone
     if plan.new_objects:
@@ -330,13 +353,15 @@ async def _write(client: Client, plan: ImportPlan, timeout_s: float) -> Manifest
         await wait_for_new_zone(client, zone, _is_accepted, timeout_s)
     await _patch_class(client, plan, dry_run=False)
     try:
-        written = await apply_changes(client, plan.records.changes, FIELD_MANAGER, is_checked=True)
+        written = await apply_changes(
+            client, plan.records.changes, FIELD_MANAGER, is_checked=True, on_progress=on_progress
+        )
     except (AlreadyExists, Conflict) as error:
         raise CommandError(f"a record changed after the plan was made; import again\n  {error.message}") from error
     # An earlier import may have been interrupted before its records were served.
     unchanged = [Change(each, each) for each in plan.records.unchanged]
-    await wait_unless_blocked(client, zone, [*written, *unchanged], "import", timeout_s)
-    if problems := await with_progress(wait_for(client, ZONES, [zone], is_served, timeout_s)):
+    await wait_unless_blocked(client, zone, [*written, *unchanged], "import", timeout_s, on_progress=on_progress)
+    if problems := await wait_for(client, ZONES, [zone], is_served, timeout_s):
         raise wait_error(problems)
     return await client.get(ZONES, **ObjectKey.parse(zone)._asdict())
 
@@ -345,13 +370,16 @@ def _is_accepted(zone: Manifest | None) -> WaitState:
     return WaitState(True) if ConditionGoal("Accepted").evaluate(zone).reached else is_served(zone)
 
 
-async def _compare(client: Client, zone: Manifest, result: ZoneImport, request: VerifyRequest) -> int:
+async def _compare(client: Client, zone: Manifest, request: VerifyRequest, on_progress: ProgressCallback) -> Comparison:
     request = replace(request, zone=zone["metadata"]["name"])
     if not request.servers and relies_on_delegation(zone["spec"]["provider"]["name"]):
         # During a migration, the delegation still points to the previous provider.
         request = replace(request, servers=tuple(map(parse_server, zone["status"].get("nameServers", ()))))
-    comparison = await verify_zone(client, request)
-    style = record_style(zone["spec"]["provider"]["name"])
+    return await verify_zone(client, request, on_progress)
+
+
+def _report_comparison(comparison: Comparison, plan: ImportPlan) -> int:
+    result, style = plan.result, record_style(plan.zone["spec"]["provider"]["name"])
     rewritten = {
         (owner_fqdn(spec["name"], result.domain), spec["type"])
         for spec in (each["spec"] for each in result.record_sets)

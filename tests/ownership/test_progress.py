@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from cli.ownership import report as ownership_progress
-from cli.ownership.report import show_progress
+from cli import progress as cli_progress
+from cli.progress import show_progress
 
 
 class Terminal(io.StringIO):
@@ -26,7 +26,7 @@ def test_short_operation_prints_no_progress_without_terminal(capsys: pytest.Capt
 def test_long_operation_prints_progress_lines_without_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(ownership_progress, "_LINE_PERIOD_S", 0.0)
+    monkeypatch.setattr(cli_progress, "_LINE_PERIOD_S", 0.0)
     with show_progress() as progress:
         progress("markers written", 1_000, 16_384)
     assert capsys.readouterr() == ("", "markers written: 1,000 of 16,384\n")

@@ -1,0 +1,74 @@
+"""Progress of long commands, on standard error."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from typing import Final, ParamSpec, TypeVar
+
+import typer
+
+from cli.output import unescaped_stderr
+
+P = ParamSpec("P")
+T = TypeVar("T")
+ProgressCallback = Callable[[str, int, int], None]
+"""Receives the description of the current step, and its numbers of finished and total items."""
+
+_LINE_PERIOD_S: Final = 5.0
+
+
+def ignore_progress(description: str, done: int, total: int) -> None:
+    """The callback of a caller that shows no progress."""
+
+
+@contextmanager
+def show_progress() -> Iterator[ProgressCallback]:
+    """Show one bar for all steps on a terminal, and otherwise periodic lines."""
+    if not sys.stderr.isatty():
+        yield _line_progress()
+        return
+    from rich.console import Console  # Rich is slow to import.
+    from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
+
+    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
+    terminal = Console(file=unescaped_stderr())  # The bar moves the cursor, which sys.stderr would escape.
+    with Progress(*columns, console=terminal, transient=True, redirect_stdout=False, redirect_stderr=False) as bar:
+        task = bar.add_task("", total=None)
+
+        def on_progress(description: str, done: int, total: int) -> None:
+            if description != bar.tasks[0].description:
+                bar.reset(task, description=description)  # This restarts the estimate of the remaining time.
+            bar.update(task, completed=done, total=total)
+
+        yield on_progress
+
+
+def _line_progress() -> ProgressCallback:
+    last_s = time.monotonic()
+
+    def on_progress(description: str, done: int, total: int) -> None:
+        nonlocal last_s
+        if time.monotonic() - last_s >= _LINE_PERIOD_S:
+            last_s = time.monotonic()
+            typer.echo(f"{description}: {done:,} of {total:,}", err=True)
+
+    return on_progress
+
+
+def counted(
+    work: Callable[P, Awaitable[T]], description: str, total: int, on_progress: ProgressCallback
+) -> Callable[P, Awaitable[T]]:
+    """Wrap a function so that each finished call is reported as one of `total` items."""
+    done = 0
+
+    async def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
+        nonlocal done
+        result = await work(*args, **kwargs)
+        done += 1
+        on_progress(description, min(done, total), total)
+        return result
+
+    return wrapper
