@@ -198,11 +198,11 @@ sbom: setup ## Write a CycloneDX SBOM of .venv to sbom.json
 bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, if installed (needs cargo and two cores)
 	@$(BIN)/python -m bench qps
 
-.PHONY: bench-tools bench-admission bench-dnssec bench-edit
+.PHONY: bench-tools bench-admission bench-dnssec bench-edit bench-import
 bench-tools: setup
 	@tools/system-packages bench/system-packages.txt
 
-bench-summary bench-admission bench-command bench-dnssec bench-edit bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
+bench-summary bench-admission bench-command bench-dnssec bench-edit bench-import bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
 .PHONY: bench-cluster-edit bench-sizing bench-command bench-peers

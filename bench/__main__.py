@@ -34,6 +34,7 @@ from bench import (
     tls,
     transfer,
     update,
+    zone_import,
 )
 from bench.name_server import BIND, KNOT, NSD, prefer_programs_in, used_peers
 from bench.report import describe_machine
@@ -47,6 +48,7 @@ _MODULES: Final[dict[str, ModuleType]] = {
     "dnssec": dnssec,
     "edit": edit,
     "endpoint": endpoint,
+    "import": zone_import,
     "ownership": ownership,
     "probe": probe,
     "qps": qps,

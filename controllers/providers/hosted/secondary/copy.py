@@ -22,7 +22,9 @@ from controllers.providers.hosted.zoneunit.snapshot import (
     SnapshotEntry,
 )
 from zonemodel.hosted_zone import SOA, HostedRecordSet, NameServer, wire_type
+from zonemodel.name import APEX
 from zonemodel.records import MAX_TTL_S
+from zonemodel.records.model import labels_text
 from zonemodel.snapshot import Snapshot
 
 MAX_RECORDS: Final = 500_000
@@ -122,7 +124,8 @@ class CopyBuilder:
         if record.rdtype == dns.rdatatype.NS and record.name == self._origin:
             self._name_servers[_format_name(record[0].target)] = ttl_s
             return
-        key = RecordKey(record.name.relativize(self._origin).to_text().lower(), wire_type(record.rdtype))
+        labels = record.name.relativize(self._origin).labels
+        key = RecordKey(labels_text(labels) if labels else APEX, wire_type(record.rdtype))
         pending = self._sets.setdefault(key, _PendingSet(ttl_s))
         pending.ttl_s = min(pending.ttl_s, ttl_s)  # RFC 2181 section 5.2
         pending.rdatas.add(record[0].to_wire())
