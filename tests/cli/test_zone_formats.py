@@ -216,6 +216,18 @@ def test_octodns_route53_aliases(tmp_path: Path) -> None:
     assert "cannot adopt" in import_files(tmp_path, files, "--adopt-zone=1").report
 
 
+@pytest.mark.parametrize(("line", "ttl_s"), [("", 60), ("ttl: 942942942", 60), ("ttl: 120", 120)])
+def test_route53_alias_gets_a_short_ttl_unless_it_has_its_own(tmp_path: Path, line: str, ttl_s: int) -> None:
+    found = import_files(tmp_path, {"t.example.yaml": ALIASES.replace("ttl: 60", line)}, "--strict")
+    assert {each.ttl for each in found.records} == {ttl_s}
+
+
+@pytest.mark.parametrize("provider", ["route53", "cloudflare", "webhook"])
+def test_instance_name_is_not_sent_to_a_service_that_would_misread_it(tmp_path: Path, provider: str) -> None:
+    found = import_files(tmp_path, {"z": f"{HEAD}a\\032b._ipp._tcp TXT x\nab._ipp._tcp TXT x\n"}, provider=provider)
+    assert (list(found.specs), "DNS-SD" in found.report) == (["ab._ipp._tcp TXT"], True)
+
+
 def test_octodns_include_cycle_is_an_error(tmp_path: Path) -> None:
     found = import_files(tmp_path, {"t.example.yaml": "www: !include t.example.yaml"})
     assert (found.code, "nested more than" in found.report) == (1, True)

@@ -13,7 +13,14 @@ from cli.record.values import parse_name
 from cli.zone.builder import ZoneImportError
 from cli.zone.formats.documents import is_null, is_true, load_yaml
 from controllers.providers.cloudflare import importer as cloudflare
-from controllers.providers.shared.source_zone import ADDRESS_TYPES, SkipError, SkipReason, SourceZone, type_code
+from controllers.providers.shared.source_zone import (
+    ADDRESS_TYPES,
+    ALIAS_TTL_S,
+    SkipError,
+    SkipReason,
+    SourceZone,
+    type_code,
+)
 from kube.text import pluralize
 from zonemodel.name import WireName
 from zonemodel.records import RecordType
@@ -22,6 +29,8 @@ from zonemodel.records.txt import encode_text
 
 DEFAULT_TTL_S: Final = 3600
 ROUTE53_ALIAS: Final = "Route53Provider/ALIAS"
+_DUMPED_ALIAS_TTL_S: Final = 942942942
+"""The placeholder that `octodns-dump` writes, because a Route 53 alias has no TTL. It would be 30 years."""
 
 _FORMATS: Final = {
     "CAA": '{flags} {tag} "{value}"',
@@ -76,8 +85,15 @@ class Entry:
 
     @property
     def ttl_s(self) -> int:
+        if self.type == ROUTE53_ALIAS:  # Route 53 ignores this TTL, so a default would only delay address changes.
+            ttl_s = int(self.data.get("ttl", _DUMPED_ALIAS_TTL_S))
+            return ALIAS_TTL_S if ttl_s == _DUMPED_ALIAS_TTL_S else ttl_s
         default = DEFAULT_TTL_S if self.settings.default_ttl_s is None else self.settings.default_ttl_s
         return int(self.data.get("ttl", default))
+
+    @property
+    def is_ttl_guessed(self) -> bool:
+        return "ttl" not in self.data and self.settings.default_ttl_s is None and self.type != ROUTE53_ALIAS
 
 
 def read_entries(path: Path, settings: YamlSettings) -> Iterator[Entry]:
@@ -107,7 +123,7 @@ def build_zone(domain: str, entries: Iterable[Entry], targets: Collection[str] |
                 if _is_published(source, entry, targets):
                     _add_entry(source, entry, kind)
 
-    if guessed := sum("ttl" not in each.data and each.settings.default_ttl_s is None for each in chosen.values()):
+    if guessed := sum(each.is_ttl_guessed for each in chosen.values()):
         source.assumptions.append(
             f"assuming a default_ttl of {DEFAULT_TTL_S} for {pluralize(guessed, 'record set')}; "
             "import the octoDNS configuration file instead, or set --default-ttl"

@@ -57,7 +57,7 @@ def _texts(spec: Field) -> Sequence[str]:
     if not spec.child("rdata").present:
         return [each.text or "" for each in spec.at("txt.values").items()]
     with suppress(ValueError):  # Binary data is none of these mistakes.
-        return record_values(RecordType.TXT, RecordBodies(rdata=spec.child("rdata").value))
+        return record_values(RecordType.TXT, RecordBodies.model_validate({"rdata": spec.child("rdata").value}))
     return ()
 
 

@@ -24,7 +24,13 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
-from controllers.providers.shared.api import ExistingZoneParameters, Payload, RecordAdoption, parse_payload
+from controllers.providers.shared.api import (
+    PLAIN_NAME_RULE,
+    ExistingZoneParameters,
+    Payload,
+    RecordAdoption,
+    parse_payload,
+)
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
@@ -107,6 +113,7 @@ def provider_manifest() -> dict[str, Any]:
             RecordSetContract(
                 supported_types=CORE_TYPES,
                 extended_types=(ALL_TYPES,),
+                validation_rules=(PLAIN_NAME_RULE,),
                 schemas=RecordSetSchemas(
                     options=payload_schema(Options, "Settings of a RecordSet at a webhook."),
                     adoption=payload_schema(RecordAdoption, "Adoption of an existing record set."),
