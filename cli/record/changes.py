@@ -53,7 +53,7 @@ _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.C
 class Change:
     """The creation (no `old`), update or deletion (no `new`) of one RecordSet.
 
-    `glue` is what the ZoneClass serves at this name and type while there is no RecordSet.
+    `glue` is what the ZoneClass or an included Zone serves at this name and type while there is no RecordSet.
     """
 
     old: Record | None
@@ -283,7 +283,7 @@ class ZoneEditor:
         usual, numbers = manifest["metadata"]["name"], count(2)
         while ObjectKey.parse(manifest) in self._keys:  # Its predecessor may still be terminating.
             manifest["metadata"]["name"] = f"{usual}-{next(numbers)}"
-        return Change(None, Record(manifest, self._domain), self._glue.get((name, kind)))
+        return Change(None, Record(manifest, self._domain), self.find_served(name, kind))
 
     def set_ttl(self, record: Record, ttl: int) -> Change:
         """Change only the TTL, also of an alias."""

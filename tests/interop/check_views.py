@@ -26,6 +26,7 @@ from tests.interop.check_dnssec import run
 from tests.interop.check_dnssec_clock import DOMAIN as SIGNED_DOMAIN
 from tests.interop.check_dnssec_clock import unbound
 from tests.interop.check_external_dns import find_binary
+from tests.interop.external_dns.scenario import wait_until_equal
 from tests.interop.external_dns.workloads import DOMAIN, hosts, ingress, with_metadata
 from tests.product.claim import manifest, zone_class
 from tests.product.product import Product
@@ -132,7 +133,7 @@ def create_hosted_zone(aws: Any) -> str:
 
 def address_records(aws: Any, zone_id: str) -> set[str]:
     return {
-        f"{each['Name'].rstrip('.')} {each['TTL']} {each['Type']} {record['Value']}"
+        f"{each['Name'].rstrip('.')} {each['TTL']} {each['Type']} {record['Value'].rstrip('.')}"
         for each in aws.list_resource_record_sets(HostedZoneId=zone_id)["ResourceRecordSets"]
         if each["Type"] in ("A", "AAAA", "CNAME")
         for record in each["ResourceRecords"]
@@ -189,8 +190,8 @@ def test_public_zone_equals_that_of_external_dns(tmp_path: Path, sent: list[str]
         expected = address_records(aws, theirs)
         assert len(expected) == 4
         for _ in range(2):
-            poll_until(lambda: address_records(aws, ours) == expected, "the records of external-dns")
-            cli.ok("wait", "endpointrecordsets")
+            wait_until_equal(lambda: address_records(aws, ours), expected)
+            cli.ok("wait", "endpointrecordsets", "--for=condition=Resolved")
             for name in ("app", "admin"):
                 assert addresses(query(product.dns, hosts(name))) == ["10.0.0.7"]
             product.kill()

@@ -105,7 +105,7 @@ def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views)
     assert (status, ">ingress-class=internal</textarea>" in page) == (200, True)
     poll_until(lambda: answer(views.inside, "app") == ["10.0.0.7"], "the internal address")
     poll_until(lambda: answer(views.outside, "app") == ["203.0.113.7"], "the public address")
-    views.cli.ok("wait", "endpointrecordsets")
+    views.cli.ok("wait", "endpointrecordsets", "--for=condition=Resolved")
     _, page = views.browse(f"/trace?name=app.{DOMAIN}")
     decisions = re.findall(
         r'Ingress default/(\w+)</td><td data-label="Zone">default/(\w+).*?>(\w+)</span>', page, re.DOTALL
@@ -129,6 +129,12 @@ def test_included_records_follow_their_original_unless_overridden(views: Views) 
     cli.ok("zone", "include", "internal", "public")
     assert answer(views.inside, "www") == ["203.0.113.1"]
     assert "managed by Zone default/public" in cli.run("record", "delete", "www", "A", "--zone=internal").stderr
+
+    exported = views.product.log.with_name("internal.zone")
+    exported.write_text(cli.ok("zone", "export", "internal"))
+    before = cli.ok("record", "list", "--zone=internal")
+    cli.ok("zone", "import", str(exported), "--name=internal", "--apply", "--prune")
+    assert cli.ok("record", "list", "--zone=internal") == before
 
     cli.ok("record", "set", "www", "A", "10.0.0.1", "--zone=internal", "--dry-run")
     cli.ok("record", "set", "www", "A", "10.0.0.1", "--zone=internal")
