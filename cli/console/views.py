@@ -35,9 +35,8 @@ async def sources(request: Request) -> Page | Redirect:
                 spec |= await build_include_patch(client, zone, request.field("include") or None)
             await patch_zone(client, zone, spec, force=False)
             return Redirect(f"{zone_path(zone)}/sources", "Saved. The records follow within a few seconds.")
-    values = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
-    if request.is_post:
-        values = {name: request.field(name) for name in values}
+    stored = {name: "\n".join(entries) for name, entries in format_sources(zone).items()} | {"include": included}
+    values = request.form if errors else stored
     others = [each["metadata"]["name"] for each in await list_other_views(client, zone)]
     choices = sorted({*others, included} - {""})
     return Page(

@@ -116,7 +116,7 @@ class ZoneEditor:
         self._keys = {each.key for each in records}
         self._by_name: dict[str, list[Record]] = {}
         # A new RecordSet overrides an included one, so those are not in the way.
-        self._included = {(each.name, each.type): each for each in records if is_included(each.manifest)}
+        self._included: Glue = {(each.name, each.type): each for each in records if is_included(each.manifest)}
         for each in sorted(records, key=lambda each: is_rejected(each.manifest)):
             if is_included(each.manifest):
                 continue

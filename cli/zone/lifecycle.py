@@ -194,9 +194,7 @@ async def _build_with_imported_class(client: Client, request: ZoneRequest) -> li
     parameters = dict(request.apex.parameters)
     if not parameters["nameServers"]:
         classes = (await client.list(ZONE_CLASSES, namespace=request.namespace)).items
-        parameters["nameServers"] = await _default_name_servers(
-            client, request.domain, list(map(parse_zone_class, classes))
-        )
+        parameters["nameServers"] = await _default_name_servers(client, request, list(map(parse_zone_class, classes)))
     manifests = _build(request, request.class_key, request.provider or BINDING.provider, parameters)
     try:
         await client.get(ZONE_CLASSES, **request.class_key._asdict())
@@ -216,12 +214,7 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
     if not servers and request.catalog:
         raise CommandError("a catalog lists the zones of a ZoneClass; set --zone-class, or --name-server for a new one")
     if not servers:
-        own = [
-            each
-            for each in classes
-            if (each.meta.namespace, group_of_class(each)) == (request.namespace, request.server_group)
-        ]
-        servers = await _default_name_servers(client, request.domain, own, request.server_group)
+        servers = await _default_name_servers(client, request, classes)
     try:
         return _build(request, request.class_key, BINDING.provider, {**request.apex.parameters, "nameServers": servers})
     except ZoneImportError as error:
@@ -312,10 +305,10 @@ def parse_name_server(text: str, domain: str) -> Manifest:
     return {"name": parse_name(name), **({"addresses": addresses.split(",")} if addresses else {})}
 
 
-async def _default_name_servers(
-    client: Client, domain: str, classes: Sequence[ZoneClass], group: str
-) -> list[Manifest]:
+async def _default_name_servers(client: Client, request: ZoneRequest, visible: Sequence[ZoneClass]) -> list[Manifest]:
     """Return default name servers: those of a parent or forward zone, or else the address of `dns-api up`."""
+    domain, group = request.domain, request.server_group
+    classes = [each for each in visible if (each.meta.namespace, group_of_class(each)) == (request.namespace, group)]
     address, is_reverse = await find_up_address(client, group), domain.endswith(REVERSE_SUFFIXES)
     # The usual default is ns1.<domain> at the address of `dns-api up`. Another zone's name servers are used instead if:
     # - this is a reverse zone, which is no place for host names;

@@ -162,7 +162,16 @@ def test_update_key_works_only_through_its_own_group(views: Views) -> None:
     assert "10.0.0.99" in transfer(views.inside)
     assert "10.0.0.99" not in transfer(views.outside)
     with pytest.raises(dns.xfr.TransferError):
-        list(dns.query.xfr(views.outside.host, DOMAIN, port=views.outside.port, keyring=key, lifetime=TIMEOUT_S))
+        list(
+            dns.query.xfr(
+                views.outside.host,
+                DOMAIN,
+                port=views.outside.port,
+                keyring={key.name: key},
+                keyname=key.name,
+                lifetime=TIMEOUT_S,
+            )
+        )
 
 
 def test_snapshot_returns_to_its_group_if_its_label_is_changed(views: Views) -> None:
@@ -179,6 +188,6 @@ def test_snapshot_returns_to_its_group_if_its_label_is_changed(views: Views) -> 
 
 def test_zone_waits_for_the_servers_of_its_own_group(views: Views) -> None:
     views.cli.ok("zone", "create", DOMAIN, "--server-group=absent", "--name-server=ns.example.net", "--no-wait")
-    poll_until(lambda: re.search(r"ProviderUnavailable .* absent", views.cli.ok("zone", "list")), "the status")
+    poll_until(lambda: bool(re.search(r"ProviderUnavailable .* absent", views.cli.ok("zone", "list"))), "the status")
     views.cli.ok("zone", "delete", f"{DOMAIN}-absent")
     views.cli.ok("verify", "internal")

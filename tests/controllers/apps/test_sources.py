@@ -13,11 +13,13 @@ import pytest
 from controllers.api.endpoint import ENDPOINT_RECORD_SETS, EndpointOptions, HostnameSpec
 from controllers.api.group import CRDS, RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
+from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.source.annotations import COMMON_NAMES, PREFIXES, parse_annotations
 from controllers.apps.source.dns_endpoint import DNS_ENDPOINTS, parse_dns_endpoint, plan_dns_endpoint
 from controllers.apps.source.gateway_plan import (
     GATEWAYS,
     GRPC_ROUTES,
+    HTTP_ROUTES,
     TLS_ROUTES,
     parse_gateway,
     parse_route,
@@ -313,3 +315,23 @@ async def test_admission_rejects_invalid_overrides(harness: Harness) -> None:
             await harness.create(
                 ENDPOINT_RECORD_SETS, "x", {"hostnames": ["a.test"], "targets": [], "overrides": [override]}
             )
+
+
+async def test_filters_and_unsupported_parents(tmp_path: Path) -> None:
+    apps = AppsConfig(
+        sources=frozenset({"service", "gateway"}),
+        filter=SourceFilter(annotations=parse_selector("!skip")),
+        deletion_delay_s=0,
+    )
+    async with Harness(tmp_path, apps) as harness:
+        await harness.zone("zone", "example.test")
+        await harness.service("x", "a.example.test", "192.0.2.1")
+        await harness.until_records(("a", "A", "192.0.2.1"))
+        await harness.annotate(SERVICES, "x", {"skip": "yes"})
+        await harness.until_records()
+        await harness.create(HTTP_ROUTES, "x", {"parentRefs": [{"kind": "ListenerSet", "name": "set"}]})
+
+        async def has_warning() -> bool:
+            return "EndpointParentUnsupported" in str((await harness.client.list(EVENTS, namespace=NAMESPACE)).items)
+
+        await harness.until(has_warning)

@@ -11,6 +11,8 @@ import pytest
 
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.apps.update.listener import listen
+from server.answer.forward import exchange
+from server.config import Address
 from tools.ports import free_port
 
 
@@ -18,7 +20,8 @@ class SlowGateway:
     def __init__(self) -> None:
         self.received, self.may_answer = asyncio.Event(), asyncio.Event()
 
-    async def handle(self, wire: bytes, client: str) -> AsyncGenerator[bytes]:
+    async def handle(self, wire: bytes, client: str, group: str | None) -> AsyncGenerator[bytes]:
+        self.group = group
         self.received.set()
         await self.may_answer.wait()
         yield wire
@@ -40,3 +43,13 @@ async def test_drain_refuses_new_connections_and_waits_for_requests() -> None:
             gateway.may_answer.set()
             await draining
             assert await reader.read() == b"\x00\x01x"
+            assert gateway.group is None
+
+
+@pytest.mark.parametrize("group", ["", "internal"])
+async def test_name_server_tells_the_gateway_its_group(group: str) -> None:
+    gateway, port = SlowGateway(), free_port()
+    gateway.may_answer.set()
+    async with listen(cast(UpdateGateway, gateway), "127.0.0.1", port):
+        replies = [each async for each in exchange(Address("127.0.0.1", port), b"x", "192.0.2.1", group)]
+    assert (replies, gateway.group) == ([b"x"], group)

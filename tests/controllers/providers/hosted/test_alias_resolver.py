@@ -295,3 +295,16 @@ async def test_missing_family_needs_a_record_set_of_the_other(
     found = await aliases.resolve(alias("www", "lb.test", type="AAAA", claim="aaaa"), alias("www", "lb.test") | other)
     assert found.entry is None
     assert ("has no AAAA records" in found.error) is is_error
+
+
+@pytest.mark.parametrize(("group", "address"), [("internal", "10.0.0.1"), ("", "203.0.113.1")])
+async def test_target_is_resolved_from_the_view_in_the_same_server_group(
+    aliases: Aliases, group: str, address: str
+) -> None:
+    aliases.resolver.record_publication(loaded(item("lb", "203.0.113.1")))
+    aliases.resolver.record_publication(
+        loaded(item("lb", "10.0.0.1"), key=ObjectKey(KEY.namespace, "view")), "internal"
+    )
+    found = await aliases.resolve(alias("app", f"lb.{DOMAIN}", KEY.namespace), policy=replace(POLICY, group=group))
+    assert found.entry is not None
+    assert found.entry.record.dump()["a"] == {"addresses": [address]}
