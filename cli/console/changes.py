@@ -23,13 +23,13 @@ from cli.record.changes import (
     ZoneEditor,
     apply_changes,
     discard_rejected,
-    is_served,
     plan_changes,
     wait_for,
     wait_for_changes,
 )
 from cli.record.glue import read_glue
 from cli.record.occlusion import ZoneAfterChanges
+from cli.record.rejection import rephrase
 from cli.record.retention import find_retention_warnings
 from cli.record.reverse import reverse_zones
 from cli.record.store import Record, record_namespace, relative_name
@@ -61,6 +61,7 @@ from cli.zone.formats.master_file import read_master_text
 from cli.zone.history import apply_rollback, format_content, plan_rollback
 from cli.zone.importer import format_problems, import_zone
 from cli.zone.manifests import Manifest, zone_ref_key
+from cli.zone.secondary import create_with_key, has_tried_transfer
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.record_withdrawal import ADDRESS_LABEL, RECORD_WITHDRAWALS, address_label
@@ -96,7 +97,7 @@ def _collect(errors: dict[str, str]) -> Iterator[None]:
     except (BadRequest, Forbidden, Invalid, NotFound) as error:
         for cause in parse_causes(error):
             name = re.split(r"[.\[]", cause.field.removeprefix("spec."))[0]
-            errors.setdefault(_FORM_FIELDS.get(name, name), f"{cause.field}: {cause.message}")
+            errors.setdefault(_FORM_FIELDS.get(name, name), rephrase("the value", cause.message))
         errors.update({} if errors else {"": "; ".join(format_api_error(error))})
 
 
@@ -138,8 +139,9 @@ async def _create_zones(request: Request, domains: Sequence[str], namespace: str
     missing = [wanted for wanted in requests if not any(_stands_in_for(zone, wanted) for zone in zones)]
     if not missing:
         raise InputError("zone", f"a Zone for {domains[0]} already exists; open it from the list of zones")
-    created = [await lifecycle.create_zone(client, await lifecycle.build_zone(client, each)) for each in missing]
-    await wait_for(client, ZONES, created, is_served, WAIT_S)
+    key_text = request.field("tsig") or None
+    created = [await create_with_key(client, await lifecycle.build_zone(client, each), key_text) for each in missing]
+    await wait_for(client, ZONES, created, has_tried_transfer, WAIT_S)
     if len(domains) > 1:
         return Redirect("/", f"Created {pluralize(len(created), 'reverse zone')}.")
     return Redirect(zone_path(created[0]), f"Created {domains[0]}.")
@@ -151,6 +153,11 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         raise InputError("group", "the ZoneClass determines the server group; leave one of them empty")
     if group and (error := validate_server_group(group)):
         raise InputError("group", f"the server group {error}")
+    primaries = request.field("primaries").split()
+    if request.field("tsig") and not primaries:
+        raise InputError("primaries", "enter the server that the TSIG key is for")
+    if primaries and "dnssec" in request.form:
+        raise InputError("primaries", "a secondary zone is signed by its primary; clear the DNSSEC option")
     return lifecycle.ZoneRequest(
         domain,
         namespace,
@@ -160,6 +167,7 @@ def _zone_request(request: Request, domain: Fqdn, namespace: str) -> lifecycle.Z
         name_servers=request.field("servers").split(),
         dnssec="dnssec" in request.form,
         server_group=group,
+        primaries=primaries,
     )
 
 

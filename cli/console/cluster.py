@@ -13,9 +13,11 @@ from cli.api.connection import Connection
 from cli.console.traffic import Traffic
 from cli.doctor.finding import load_runbook
 from cli.record.access import Reader, is_partial
+from cli.record.apex import ApexRecord, read_apex_records
 from cli.record.store import NEEDS_CONFIRMATION, Record, list_records, summarize_status
 from cli.zone.approval import guard_hash, guard_reason
 from cli.zone.manifests import Manifest, zone_ref_key
+from cli.zone.secondary import secondary_status
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from kube.errors import KubeError
@@ -33,6 +35,7 @@ class Cluster(Reader):
         self.connection, self.selected_namespace, self.system_namespace = connection, namespace, system_namespace
         self.traffic = Traffic()
         self._decoded: dict[ObjectKey, Record] = {}
+        self._copy: dict[tuple[str, int, int], list[ApexRecord]] = {}
         self._watches: dict[tuple[ResourceRef, str], tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
     async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
@@ -58,6 +61,16 @@ class Cluster(Reader):
 
     async def zone(self, path: Mapping[str, str]) -> Manifest:
         return await self.read_zone(ObjectKey(path["namespace"], path["zone"]))
+
+    async def apex_records(self, zone: Manifest, records: Sequence[Record]) -> list[ApexRecord]:
+        """Read a secondary zone's copy once per serial, because the page that shows it refreshes every few seconds."""
+        serial = secondary_status(zone).get("serial")
+        if serial is None:
+            return await read_apex_records(self.client, zone, records)
+        version = zone["metadata"]["uid"], zone["metadata"]["generation"], serial
+        if version not in self._copy:
+            self._copy = {version: await read_apex_records(self.client, zone, records)}
+        return self._copy[version]
 
     async def has_withdrawals(self, zone: Manifest) -> bool:
         with suppress(KubeError):

@@ -21,7 +21,7 @@ from cli.api.connection import (
     print_error,
     run_with_client,
 )
-from cli.console import changes, dnssec, keys, pages, settings, views
+from cli.console import changes, dnssec, keys, pages, secondary, settings, views
 from cli.console.cluster import Cluster
 from cli.console.server import LIMITS, Console, View
 from cli.run.logs import LogFormat, LogLevel, configure_logging
@@ -37,11 +37,13 @@ _ZONE: Final = "/zones/{namespace:[a-z0-9-]+}/{zone:[a-z0-9][a-z0-9.-]*}"
 VIEWS: Final[dict[str, View]] = {
     "/": pages.zones,
     "/doctor": pages.doctor,
+    "/servers": secondary.name_servers,
     "/trace": pages.trace,
     "/traffic": pages.traffic,
     "/zones/new": changes.create_zone,
     _ZONE: pages.records,
     f"{_ZONE}/approve": changes.approve,
+    f"{_ZONE}/convert": secondary.convert,
     f"{_ZONE}/delete": settings.delete,
     f"{_ZONE}/dnssec": dnssec.dnssec,
     f"{_ZONE}/evictions": changes.evictions,
@@ -49,6 +51,7 @@ VIEWS: Final[dict[str, View]] = {
     f"{_ZONE}/history": pages.history,
     f"{_ZONE}/import": changes.import_records,
     f"{_ZONE}/keys": keys.keys,
+    f"{_ZONE}/primaries": secondary.primaries,
     f"{_ZONE}/record": changes.edit_record,
     f"{_ZONE}/rollback": changes.rollback,
     f"{_ZONE}/selection": changes.edit_selection,

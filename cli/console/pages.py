@@ -19,7 +19,8 @@ from cli.console.source_trace import trace_sources
 from cli.doctor.command import build_checks, run_check
 from cli.doctor.finding import CheckResult
 from cli.record.access import is_partial
-from cli.record.apex import ApexRecord, read_apex_records
+from cli.record.apex import ApexRecord
+from cli.record.published import is_generated
 from cli.record.store import Record, get_zone, infer_zones, relative_name
 from cli.record.values import InputError, parse_name
 from cli.verify import VerifyRequest, build_probe_plan, compare, desired_record_set, has_body, is_rejected
@@ -83,14 +84,17 @@ async def zones(request: Request) -> Page | Redirect:
 async def records(request: Request) -> Page:
     zone = await request.cluster.zone(request.path)
     found = await request.cluster.records(zone)
-    apex = await read_apex_records(request.cluster.client, zone, found)
+    apex = await request.cluster.apex_records(zone, found)
     query, kind = request.field("q"), request.field("type")
-    page = paginate(request, search_records(found, query, kind))
+    matches = search_records(found, query, kind)
+    # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
+    copied, fixed = (apex, []) if is_generated(zone) else ([], apex)
+    page = paginate(request, [*search_records(copied, query, kind), *matches])
     shown = {
-        "count": len(found),
+        "count": len(found) + len(copied),
         "types": sorted({each.type for each in found} | {each.type for each in apex}),
-        "apex": search_records(apex, query, kind) if page["number"] == 1 else [],
-        "delegation": build_delegation(zone, apex, found),
+        "apex": search_records(fixed, query, kind) if page["number"] == 1 else [],
+        "delegation": build_delegation(zone, fixed, found),
     }
     return Page("records", zone=zone, page=page, problems=find_problems(zone, found), **shown)
 

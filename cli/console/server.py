@@ -25,7 +25,9 @@ from cli.console.cluster import IN_PROGRESS, Cluster, dnssec_status, zone_path
 from cli.console.wording import in_console_terms
 from cli.doctor.storage import find_storage_problem
 from cli.record.access import is_partial
+from cli.record.published import is_generated
 from cli.record.store import summarize_status
+from cli.zone.secondary import secondary_status
 from cli.zone.setting import SOA_SETTINGS
 from cli.zone.views import server_group_of
 from kube.errors import Forbidden, KubeError, NotFound, ResourceNotServed, RetryableError, Unauthorized
@@ -90,7 +92,16 @@ class Console:
             loader=jinja2.PackageLoader("cli.console"), autoescape=True, trim_blocks=True, lstrip_blocks=True
         )
         self._templates.filters |= {"plural": pluralize, "prose": _format_code_spans}
-        functions = (dnssec_status, find_condition, is_partial, server_group_of, summarize_status, zone_path)
+        functions = (
+            dnssec_status,
+            is_generated,
+            secondary_status,
+            find_condition,
+            is_partial,
+            server_group_of,
+            summarize_status,
+            zone_path,
+        )
         self._templates.globals.update({each.__name__: each for each in functions}, IN_PROGRESS=IN_PROGRESS)
         self._templates.globals["SOA_SETTINGS"] = [each.name for each in SOA_SETTINGS]
         self.app = web.Application(middlewares=[self._guard], client_max_size=MAX_FORM_BYTES)

@@ -13,6 +13,8 @@ _CLI_TERMS: Final = {
     r"is created with --adopt": "may take over existing records",
     r", or use --zone with the parent zone": ", or add them to the parent zone",
     r"--name must be": "the names must be",
+    r"run `dns-api zone convert [^`]*`": "convert it to a primary zone",
+    "run the command again": "convert the zone again",
     "--zone-class": "the ZoneClass field",
     "--provider": "the Provider field",
     "--dnssec": "DNSSEC",

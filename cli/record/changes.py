@@ -150,6 +150,7 @@ class ZoneEditor:
     def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
         require_writable(self._zone)
+        self._refuse_setting(name, kind)
         old = self.find(name, kind)
         body = self._build_body(name, kind, values, old)
         replaced = [] if old else self.excluded_by(name, kind)
@@ -224,6 +225,10 @@ class ZoneEditor:
         if not aliases:
             raise InputError("name", f"{self._domain} has no such alias at {name}; see `dns-api record list`")
         return list(map(self.remove, aliases))
+    def _refuse_setting(self, name: OwnerName, kind: RecordType) -> None:
+        if (name, kind) == (APEX, RecordType.NS):
+            command = f"dns-api zone set {self._domain} --name-server NAME"
+            raise InputError("name", f"the zone's own NS records are a setting; change them with `{command}`")
 
     def excluded_by(self, name: OwnerName, kind: RecordType) -> list[Record]:
         """Return the records of other types that cannot exist together with a record of this name and type."""
@@ -257,9 +262,7 @@ class ZoneEditor:
 
     def delete(self, name: OwnerName, kind: RecordType, values: Sequence[str] = ()) -> list[Change]:
         """Delete some values, or the whole record set."""
-        if (name, kind) == (APEX, RecordType.NS) and self.find(name, kind) is None:
-            command = f"dns-api zone set {self._domain} --remove --name-server NAME"
-            raise InputError("name", f"the zone's own name servers are a setting; change them with `{command}`")
+        self._refuse_setting(name, kind)
         if (old := self.find_served(name, kind)) is None:
             scope = " that you can read" if is_partial(self._zone) else ""
             raise InputError("name", f"{self._domain} has no {kind} record at {name}{scope}; see `dns-api record list`")

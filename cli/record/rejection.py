@@ -20,7 +20,6 @@ _SUBJECTS: Final = {
 }
 """The form field and the everyday term for each field of the spec."""
 _AT_APEX: Final = {
-    "NS": "the zone's own name servers are a setting; change them with `dns-api zone set {domain} --name-server NAME`",
     "CNAME": "the zone's own name cannot be a CNAME; add A and AAAA records, or use the type ALIAS",
     "DS": "a zone's DS records belong in its parent; enter them at your registrar, or use --zone with the parent zone",
 }
@@ -36,11 +35,16 @@ def explain_rejection(error: Invalid, record: Record) -> InputError:
 
 def _explain_cause(path: str, message: str, record: Record) -> tuple[str, str]:
     if path == "spec.name" and record.name == APEX and record.type in _AT_APEX:
-        return "name", _AT_APEX[record.type].format(domain=record.domain)
+        return "name", _AT_APEX[record.type]
     step = re.match(r"spec\.(\w+)", path)
     if step is None or step[1] not in _SUBJECTS:
         return "", f"{path}: {message}" if path else message
     field, subject = _SUBJECTS[step[1]]
+    return field, rephrase(subject, message)
+
+
+def rephrase(subject: str, message: str) -> str:
+    """Turn the admission message `found X, expected Y` into a sentence about `subject` that says what to do."""
     if found := re.fullmatch(r"(?:[\w ]+: )?found (.*?), expected (.*)", message, re.DOTALL):
-        return field, f"{subject} {found[1]} is not allowed; use {found[2]}"
-    return field, f"{subject} {message}"
+        return f"{subject} {found[1]} is not allowed; use {found[2]}"
+    return f"{subject} {message}"

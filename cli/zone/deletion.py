@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from cli.api.conditions import DeletionGoal
 from cli.backup import dnssec_status
+from cli.record.access import Reader
 from cli.record.changes import Change, apply_changes, wait_for
 from cli.record.retention import find_retention_warnings
 from cli.record.store import Owner, Record, find_owner, is_included
 from cli.zone.lifecycle import delete_dedicated_class
-from cli.zone.manifests import Manifest
+from cli.zone.manifests import Manifest, zone_ref_key
 from cli.zone.undelete import annotate_zone
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONES
+from controllers.api.update_key import UPDATE_KEYS
 from kube.client import Client
+from kube.errors import Forbidden, ResourceNotServed
 from kube.objects import ObjectKey
 
 
@@ -46,6 +50,10 @@ async def plan_deletion(client: Client, zone: Manifest, records: Sequence[Record
         warnings.append(
             "the zone is signed; if other servers take it over, first remove its DS records from the parent"
         )
+    with suppress(Forbidden, ResourceNotServed):
+        keys = await Reader(client, zone["metadata"]["namespace"]).list_visible(UPDATE_KEYS)
+        for key in (ObjectKey.parse(each) for each in keys if zone_ref_key(each) == ObjectKey.parse(zone)):
+            warnings.append(f"the update key {key} is kept, and works again if you create the zone again")
     return Deletion(zone, records, warnings)
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from cli.api.connection import CommandError
 from cli.api.installation import NAME_SERVER_LABEL, find_up_address
 from cli.record.access import Reader
-from cli.record.values import REVERSE_SUFFIXES, parse_name
+from cli.record.values import REVERSE_SUFFIXES
 from cli.zone.builder import (
     DEDICATED_ANNOTATION,
     Apex,
@@ -22,6 +22,7 @@ from cli.zone.builder import (
 from cli.zone.manifests import Manifest, class_key
 from cli.zone.primaries import allow_list, find_disallowed, parse_primaries
 from cli.zone.views import server_group_of
+from cli.zone.setting import NAME_SERVERS, edit_spec, validate_hosted
 from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
@@ -299,10 +300,13 @@ def _parameters(zone_class: ZoneClass) -> dict[str, Any]:
 
 
 def parse_name_server(text: str, domain: str) -> Manifest:
-    name, _, addresses = text.partition("=")
-    if not addresses and is_at_or_below(parse_name(name), domain):
+    """Parse NAME[=ADDRESS,...] as `zone set` does. Raises CommandError."""
+    spec = edit_spec({}, {NAME_SERVERS.name: [text]})
+    validate_hosted(spec)
+    server: Manifest = NAME_SERVERS.stored(spec)[0]
+    if "addresses" not in server and is_at_or_below(name := server["name"], domain):
         raise CommandError(f"the name server {name} is inside the zone, so it needs an address: {name}=ADDRESS")
-    return {"name": parse_name(name), **({"addresses": addresses.split(",")} if addresses else {})}
+    return server
 
 
 async def _default_name_servers(client: Client, request: ZoneRequest, visible: Sequence[ZoneClass]) -> list[Manifest]:

@@ -17,7 +17,7 @@ from cli.record.apex import read_apex_records
 from cli.record.command import CommonFlags, ForceOption, WriteFlags, wait_error, with_progress
 from cli.record.store import get_zone, guard_message, list_records, summarize_status
 from cli.table import TableWriter
-from cli.zone.arguments import WholeClassOption, YesOption, ZoneArgument, require_confirmation
+from cli.zone.arguments import ZONE_HELP, WholeClassOption, YesOption, ZoneArgument, require_confirmation
 from cli.zone.delegation import Delegation, build_delegation
 from cli.zone.manifests import Manifest, class_key
 from cli.zone.secondary import secondary_status
@@ -209,7 +209,7 @@ class SettingFlags:
 
 
 def set_command(
-    names: Annotated[list[str], typer.Argument(metavar="ZONE...", help="Domain, network or [NAMESPACE/]NAME.")],
+    names: Annotated[list[str], typer.Argument(metavar="ZONE", help=ZONE_HELP)],
     settings: SettingFlags,
     add: Annotated[bool, typer.Option("--add", help="Add to the lists instead of replacing them.")] = False,
     remove: Annotated[bool, typer.Option("--remove", help="Remove from the lists instead of replacing them.")] = False,

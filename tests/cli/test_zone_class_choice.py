@@ -73,7 +73,7 @@ async def test_existing_class_is_used(classes: Any, flags: dict[str, Any], expec
         ([existing("own/a")], {"zone_class": "a", "dnssec": True}, "does not sign"),
         ([existing("other/a")], {"dnssec": True}, "does not sign"),
         ([existing("own/a", "route53")], {"dnssec": True}, "does not sign"),
-        ([], {"name_servers": ["ns.example.net=nonsense"]}, "invalid --name-server"),
+        ([], {"name_servers": ["ns.example.net=nonsense"]}, "enter an IPv4 or IPv6 address"),
         (Forbidden("denied"), {"zone_class": "a"}, "set --provider"),
         (Forbidden("denied"), {"zone_class": "a", "dnssec": True}, "omit --dnssec"),
     ],

@@ -234,7 +234,7 @@ def test_classless_zone_has_only_its_addresses(label: str, first: int, last: int
 @pytest.mark.parametrize(
     ("owner", "kind", "path", "field", "expected"),
     [
-        ("@", "NS", "spec.name", "name", "dns-api zone set z.test --name-server"),
+        ("@", "CNAME", "spec.name", "name", "ALIAS"),
         ("@", "DS", "spec.name", "name", "registrar"),
         ("*", "NS", "spec.name", "name", 'the name "x" is not allowed; use y'),
         ("@", "NS", "spec.ns.nameServers[0]", "values", 'the value "x" is not allowed; use y'),

@@ -6,7 +6,9 @@ import asyncio
 import html
 import io
 import re
+import socket
 import zipfile
+from pathlib import Path
 from typing import Any
 from unittest.mock import AsyncMock
 
@@ -26,6 +28,7 @@ from tests.cli.conftest import Up
 from tests.cli.console.test_server import Session, form_value, sign_in
 from tests.cli.manifest import record_set, to_yaml, zone, zone_class
 from tests.cli.test_record import resolve
+from tests.server.transfer.daemon import Role, run_daemon
 from tools.polling import poll_until
 from zonemodel.name import Fqdn
 
@@ -145,3 +148,30 @@ async def test_deletion_policies_belong_to_cloud_zones() -> None:
     assert not await find_retention_warnings(client, cloud, [Change(record, None), Change(None, record)])
     client.get.return_value = zone_class() | {"metadata": metadata}
     assert not await find_retention_warnings(client, cloud, [Change(record, None)])
+
+
+async def test_secondary_zone_is_created_and_converted(
+    url: str, namespace: str, domain: str, up: Up, tmp_path: Path
+) -> None:
+    hosts = "".join(f"h{number} 60 A 192.0.2.{number}\n" for number in range(60))
+    text = f"@ 60 SOA ns.example.net. admin 7 60 60 600 60\n@ 60 NS ns.example.net.\n{hosts}"
+    path, closed = f"/zones/{namespace}/{domain}", "127.0.0.1:1"
+    async with run_daemon("knot", tmp_path, Role(domain, secondary=1), text) as primary, sign_in(url) as session:
+        form = {"zone": domain, "namespace": namespace, "primaries": closed}
+        assert "clear the DNSSEC option" in (await session.send("/zones/new", form | {"dnssec": "on"}))[1]
+        assert "Not transferred yet" in (await session.send("/zones/new", form))[1]
+        await until(lambda: is_listening(primary.port), "the primary")
+        await session.send(f"{path}/primaries", {"primaries": f"127.0.0.1:{primary.port}"})
+        await until(lambda: resolve(up, f"h7.{domain}", "A"), "the transfer")
+        while "Serial 7" not in (page := (await session.send(path))[1]):
+            pass  # The status follows the snapshot.
+        assert "1–50 of 62" in page
+        assert "Add record" not in page
+        assert "Add record" in await confirm(session, f"{path}/convert", {})
+        assert resolve(up, f"h7.{domain}", "A") == ["60 192.0.2.7"]
+        assert "dns-api-up" in (await session.send("/servers"))[1]
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0

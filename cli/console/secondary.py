@@ -1,0 +1,55 @@
+"""Pages for secondary zones, and the list of name servers."""
+
+from __future__ import annotations
+
+import hashlib
+
+from cli.console.changes import WAIT_S, _collect
+from cli.console.cluster import zone_path
+from cli.console.server import Page, Redirect, Request
+from cli.console.settings import LIFE_CYCLE_WAIT_S, read_own_zone
+from cli.console.wording import in_console_terms
+from cli.name_server import list_name_servers, revoke_credential
+from cli.record.changes import wait_for
+from cli.record.store import find_owner
+from cli.zone.conversion import convert_zone, plan_conversion
+from cli.zone.secondary import is_transferred, set_primaries
+from controllers.api.group import ZONES
+
+
+async def primaries(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
+    if "secondary" not in zone["spec"]:
+        return Redirect(zone_path(zone), "This is a primary zone.")
+    if request.is_post:
+        with _collect(errors):
+            changed = await set_primaries(
+                client, zone, request.field("primaries").split(), request.field("tsig") or None
+            )
+            await wait_for(client, ZONES, [changed], is_transferred, WAIT_S)
+            return Redirect(zone_path(zone), "Saved the primary servers.")
+    form = {"primaries": "\n".join(zone["spec"]["secondary"]["primaries"]), **request.form}
+    return Page("primaries", 422 if errors else 200, zone=zone, errors=errors, form=form)
+
+
+async def convert(request: Request) -> Page | Redirect:
+    client, zone = request.cluster.client, await read_own_zone(request)
+    plan = await plan_conversion(client, zone, force=True)
+    # Records that the primary adds in the meantime are converted too, so only what is lost needs a new review.
+    token = hashlib.sha256(repr((plan.lines, plan.losses)).encode()).hexdigest()
+    if request.is_post and request.field("confirm") == token:
+        await convert_zone(client, plan, LIFE_CYCLE_WAIT_S)
+        return Redirect(zone_path(zone), "Converted the zone. You can now edit its records here.")
+    conflict, losses = "confirm" in request.form, list(map(in_console_terms, plan.losses))
+    shown = {"plan": plan, "losses": losses, "token": token, "conflict": conflict, "owner": find_owner(zone)}
+    return Page("convert", 409 if conflict else 200, zone=zone, **shown)
+
+
+async def name_servers(request: Request) -> Page | Redirect:
+    client, namespace = request.cluster.client, request.cluster.system_namespace
+    servers = await list_name_servers(client, namespace)
+    revoked = next((each for each in servers if each.credential and each.name == request.field("revoke")), None)
+    if request.is_post and revoked:
+        await revoke_credential(client, revoked, namespace)
+        return Redirect("/servers", f"Revoked the credential of {revoked.name}.")
+    return Page("servers", servers=servers, revoked=revoked)
