@@ -225,6 +225,7 @@ class ZoneEditor:
         if not aliases:
             raise InputError("name", f"{self._domain} has no such alias at {name}; see `dns-api record list`")
         return list(map(self.remove, aliases))
+
     def _refuse_setting(self, name: OwnerName, kind: RecordType) -> None:
         if (name, kind) == (APEX, RecordType.NS):
             command = f"dns-api zone set {self._domain} --name-server NAME"
