@@ -21,8 +21,8 @@ from cli.zone.builder import (
 )
 from cli.zone.manifests import Manifest, class_key
 from cli.zone.primaries import allow_list, find_disallowed, parse_primaries
-from cli.zone.views import server_group_of
 from cli.zone.setting import NAME_SERVERS, edit_spec, validate_hosted
+from cli.zone.views import server_group_of
 from controllers.api.group import GROUP, NAMESPACES, SECRETS, VERSION, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.server_group import SERVER_GROUP_FIELD, group_of_class
