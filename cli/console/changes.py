@@ -85,7 +85,7 @@ _FORM_FIELDS: Final = {"domainName": "zone", **dict.fromkeys(BODY_FIELDS, "value
 
 
 @contextmanager
-def _collect(errors: dict[str, str]) -> Iterator[None]:
+def collect_errors(errors: dict[str, str]) -> Iterator[None]:
     """Store a rejection in `errors` by form field. The empty key stands for the whole form."""
     try:
         yield
@@ -101,15 +101,15 @@ def _collect(errors: dict[str, str]) -> Iterator[None]:
         errors.update({} if errors else {"": "; ".join(format_api_error(error))})
 
 
-def _version(record: Record | None) -> str:
+def record_version(record: Record | None) -> str:
     return "{uid}/{generation}".format_map(record.manifest["metadata"]) if record else ""
 
 
-def _record_namespace(request: Request, zone: Manifest) -> str:
+def namespace_for_records(request: Request, zone: Manifest) -> str:
     return record_namespace(request.cluster.selected_namespace, request.cluster.namespace, zone)
 
 
-def _lines(record: Record | None) -> list[str]:
+def record_lines(record: Record | None) -> list[str]:
     if record is None:
         return []
     comment = [f"; {record.comment}"] if record.comment else []
@@ -122,7 +122,7 @@ async def create_zone(request: Request) -> Page | Redirect:
     reverse = reverse_zones(request.field("zone"))
     several = reverse if len(reverse) > 1 else []
     if request.is_post and (not several or request.field("all") == request.field("zone")):
-        with _collect(errors):
+        with collect_errors(errors):
             return await _create_zones(request, several or [parse_domain(request.field("zone"))], namespace)
     try:
         classes = [str(ObjectKey.parse(each)) for each in await Reader(client, namespace).list_visible(ZONE_CLASSES)]
@@ -196,7 +196,7 @@ async def edit_record(request: Request) -> Page | Redirect:
     if old:
         editor = ZoneEditor(zone, [old], old.key.namespace, glue=glue, force=True)
     else:
-        editor = ZoneEditor(zone, records, _record_namespace(request, zone), glue=glue, force=True)
+        editor = ZoneEditor(zone, records, namespace_for_records(request, zone), glue=glue, force=True)
 
     if "delete" in request.form:
         if not old:
@@ -207,11 +207,17 @@ async def edit_record(request: Request) -> Page | Redirect:
     conflict = _was_changed_meanwhile(request, old)
     is_submitted = request.is_post and "back" not in form
     if is_submitted and not conflict and (fields := _parse_record_form(form, zone, errors)):
-        with _collect(errors):
+        with collect_errors(errors):
             return await _review(request, zone, _build_changes(editor, fields, old))
 
     status = 422 if errors else 200
-    shown = {"form": form, "old": old, "version": _version(old), "conflict": conflict, "current": _lines(old)}
+    shown = {
+        "form": form,
+        "old": old,
+        "version": record_version(old),
+        "conflict": conflict,
+        "current": record_lines(old),
+    }
     choices = {
         "types": [*CORE_TYPES, ALIAS, *(each for each in RecordType if each not in CORE_TYPES)],
         "examples": EXAMPLES,
@@ -236,7 +242,7 @@ def _record_form(request: Request, old: Record | None) -> dict[str, str]:
 def _was_changed_meanwhile(request: Request, old: Record | None) -> bool:
     """Return whether the record changed after the user opened the form, or was deleted before that."""
     if request.is_post:
-        return request.field("version") != _version(old)
+        return request.field("version") != record_version(old)
     return "key" in request.form and old is None
 
 
@@ -265,11 +271,11 @@ def _build_changes(editor: ZoneEditor, fields: _RecordFields, old: Record | None
 def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str, str]) -> _RecordFields | None:
     """Parse the form, or return None after adding an error for each invalid field."""
     values = [line.strip() for line in form.get("values", "").split("\n") if line.strip()]
-    with _collect(errors):
+    with collect_errors(errors):
         name = relative_name(form.get("name", "").strip() or APEX, zone)
-    with _collect(errors):
+    with collect_errors(errors):
         ttl = parse_ttl(form["ttl"]) if form.get("ttl", "").strip() else None
-    with _collect(errors):
+    with collect_errors(errors):
         kind = None if is_alias(form["type"]) else parse_type(form["type"])
         for value in values:
             parse_value(kind or RecordType.CNAME, value, zone["spec"]["domainName"])
@@ -302,7 +308,9 @@ async def _review(
 ) -> Page | Redirect:
     """Show the plan for `changes`, or apply them if the request confirms that plan."""
     changes = [each for each in changes if each.old != each.new]
-    token = hashlib.sha256(repr([(_version(each.old), each.format_lines()) for each in changes]).encode()).hexdigest()
+    token = hashlib.sha256(
+        repr([(record_version(each.old), each.format_lines()) for each in changes]).encode()
+    ).hexdigest()
     if request.is_post and request.field("confirm") == token:
         return await _apply(request, zone, changes)
     report = await plan_changes(request.cluster, changes)
@@ -311,9 +319,10 @@ async def _review(
     notes = list(dict.fromkeys([*notes, *_mistakes(changes), *result.warnings(), *_owner_warnings(changes), *warnings]))
     notes += await find_retention_warnings(request.cluster.client, zone, changes)
     rows = [
-        (each.record.name, each.record.type, _lines(each.served_before), _lines(each.served_after)) for each in changes
+        (each.record.name, each.record.type, record_lines(each.served_before), record_lines(each.served_after))
+        for each in changes
     ]
-    return _plan_page(request, zone, token, rows=rows, notes=notes, rejected=rejected, report=report)
+    return plan_page(request, zone, token, rows=rows, notes=notes, rejected=rejected, report=report)
 
 
 async def _apply(request: Request, zone: Manifest, changes: Sequence[Change]) -> Redirect:
@@ -371,7 +380,7 @@ async def _await_outcome(request: Request, written: list[Change]) -> str:
     return "Check the status below for progress."
 
 
-def _plan_page(request: Request, zone: Manifest, token: str, **context: object) -> Page:
+def plan_page(request: Request, zone: Manifest, token: str, **context: object) -> Page:
     conflict = "confirm" in request.form
     return Page("plan", 409 if conflict else 200, zone=zone, token=token, conflict=conflict, **context)
 
@@ -380,8 +389,8 @@ async def import_records(request: Request) -> Page | Redirect:
     zone, errors = await request.cluster.zone(request.path), dict[str, str]()
     if request.is_post and "back" not in request.form:
         records, glue = await request.cluster.records(zone), await read_glue(request.cluster.client, zone)
-        editor = ZoneEditor(zone, records, _record_namespace(request, zone), glue=glue)
-        with _collect(errors):
+        editor = ZoneEditor(zone, records, namespace_for_records(request, zone), glue=glue)
+        with collect_errors(errors):
             return await _review(request, zone, *_read_import(request.form.get("text", ""), zone, editor))
     return Page("import", 422 if errors else 200, zone=zone, errors=errors)
 
@@ -421,7 +430,7 @@ async def rollback(request: Request) -> Page | Redirect:
         if step.note
     ]
     notes += plan.warnings
-    return _plan_page(
+    return plan_page(
         request, zone, plan.token, rows=rows, notes=notes, heading=f"Roll back to revision {plan.revision}"
     )
 
@@ -436,7 +445,7 @@ async def approve(request: Request) -> Page | Redirect:
         await wait_for_approval(request.cluster.client, zone, change, WAIT_S)
         return Redirect("/" if "deletionTimestamp" in zone["metadata"] else zone_path(zone), "Approved the change.")
     heading = "Approve the blocked change"
-    return _plan_page(request, zone, token, rows=change.records, notes=change.notes, heading=heading, verb="Approve")
+    return plan_page(request, zone, token, rows=change.records, notes=change.notes, heading=heading, verb="Approve")
 
 
 async def evictions(request: Request) -> Page | Redirect:
@@ -444,7 +453,7 @@ async def evictions(request: Request) -> Page | Redirect:
     if is_partial(zone):
         raise CommandError("Only the owner of a Zone can evict records.")
     if request.is_post:
-        with _collect(errors):
+        with collect_errors(errors):
             entry = parse_eviction(zone, request.field("namespace"), request.field("name"), request.field("type"))
             if "lift" not in request.form:
                 return await _review_eviction(request, zone, entry)
@@ -464,7 +473,7 @@ async def _review_eviction(request: Request, zone: Manifest, entry: Eviction) ->
         state = "The provider is still deleting the records." if is_pending else "The change is live."
         return Redirect(f"{zone_path(zone)}/evictions", f"Evicted {subject}. {state}")
     rows = [(item.name, item.type, format_content(item.type, content_of(item)), list[str]()) for item in items]
-    return _plan_page(request, zone, subject, rows=rows, heading=f"Evict {subject}", verb="Evict")
+    return plan_page(request, zone, subject, rows=rows, heading=f"Evict {subject}", verb="Evict")
 
 
 async def withdrawals(request: Request) -> Page | Redirect:
@@ -472,7 +481,7 @@ async def withdrawals(request: Request) -> Page | Redirect:
     listed = await request.cluster.list_visible(RECORD_WITHDRAWALS, request.path["namespace"])
     found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
     waived, path = found.get(request.field("waive")), f"{zone_path(zone)}/withdrawals"
-    with _collect(errors):
+    with collect_errors(errors):
         if request.is_post and waived:
             try:
                 reservation = parse_reservation(request.field("reservation"), request.field("uid"))
@@ -497,7 +506,11 @@ def _build_withdrawal(request: Request, zone: Manifest) -> Manifest:
     return {
         "apiVersion": API_VERSION,
         "kind": RECORD_WITHDRAWALS.kind,
-        "metadata": {"namespace": _record_namespace(request, zone), "generateName": "withdrawal-", "labels": labels},
+        "metadata": {
+            "namespace": namespace_for_records(request, zone),
+            "generateName": "withdrawal-",
+            "labels": labels,
+        },
         "spec": {
             "zoneRef": ObjectKey.parse(zone)._asdict(),
             "provider": zone["spec"]["provider"],

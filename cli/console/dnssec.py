@@ -10,7 +10,7 @@ from typing import Any
 from aiohttp import web
 
 from cli.api.connection import CommandError
-from cli.console.changes import _collect
+from cli.console.changes import collect_errors
 from cli.console.cluster import dnssec_status, zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import read_own_zone, review_settings
@@ -25,7 +25,7 @@ async def dnssec(request: Request) -> Page | Redirect | web.Response:
     zone, errors = await read_own_zone(request), dict[str, str]()
     status = dnssec_status(zone)
     if request.is_post and "back" not in request.form:
-        with _collect(errors):
+        with collect_errors(errors):
             return await _act(request, zone, status)
     shown = {"signing": status, "awaits_ds_removal": bool(status) and awaits_ds_removal(status)}
     return Page("dnssec", 422 if errors else 200, zone=zone, errors=errors, **shown)

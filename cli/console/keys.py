@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from cli.api.connection import CommandError
-from cli.console.changes import _collect, _record_namespace
+from cli.console.changes import collect_errors, namespace_for_records
 from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.console.wording import in_console_terms
@@ -25,7 +25,7 @@ async def keys(request: Request) -> Page | Redirect:
     found = {str(ObjectKey.parse(each)): each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone)}
     revoked = found.get(request.field("revoke"))
     if request.is_post:
-        with _collect(errors):
+        with collect_errors(errors):
             if "revoke" not in request.form:
                 return await _create(request, zone)
             if revoked:
@@ -46,7 +46,7 @@ async def _create(request: Request, zone: Manifest) -> Page:
     if "acme" in request.form and request.field("types"):
         raise InputError("types", "a key for certificates can change only TXT records; leave this empty")
     wanted = KeyRequest(
-        ObjectKey(_record_namespace(request, zone), name),
+        ObjectKey(namespace_for_records(request, zone), name),
         str(ObjectKey.parse(zone)),
         names=_split(request.field("names")),
         types=_split(request.field("types")),

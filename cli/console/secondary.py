@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
-from cli.console.changes import WAIT_S, _collect
+from cli.console.changes import WAIT_S, collect_errors
 from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.console.settings import LIFE_CYCLE_WAIT_S, read_own_zone
@@ -22,7 +22,7 @@ async def primaries(request: Request) -> Page | Redirect:
     if "secondary" not in zone["spec"]:
         return Redirect(zone_path(zone), "This is a primary zone.")
     if request.is_post:
-        with _collect(errors):
+        with collect_errors(errors):
             changed = await set_primaries(
                 client, zone, request.field("primaries").split(), request.field("tsig") or None
             )

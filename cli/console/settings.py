@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Final
 
 from cli.api.connection import CommandError
-from cli.console.changes import WAIT_S, _collect, _lines, _plan_page, _version
+from cli.console.changes import WAIT_S, collect_errors, plan_page, record_lines, record_version
 from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.record.access import is_partial
@@ -42,7 +42,7 @@ async def read_own_zone(request: Request) -> Manifest:
 async def settings(request: Request) -> Page | Redirect:
     client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
     if request.is_post and "back" not in request.form:
-        with _collect(errors):
+        with collect_errors(errors):
             return await review_settings(request, zone, _read_edits(request), f"{zone_path(zone)}/settings")
     try:
         zone_class = await read_class(client, zone)
@@ -97,17 +97,17 @@ async def delete(request: Request) -> Page | Redirect:
     client, zone = request.cluster.client, await read_own_zone(request)
     deletion = await plan_deletion(client, zone, await request.cluster.records(zone))
     await check_deletion(client, deletion, force=True)
-    versions = [zone["metadata"]["uid"], *map(_version, deletion.records)]
+    versions = [zone["metadata"]["uid"], *map(record_version, deletion.records)]
     token = hashlib.sha256(repr(versions).encode()).hexdigest()
     if request.is_post and request.field("confirm") == token:
         await delete_zone(client, deletion)
         if await finish_deletion(client, zone, LIFE_CYCLE_WAIT_S):
             return Redirect("/", f"The deletion of {deletion.subject} has started.")
         return Redirect("/", f"Deleted {deletion.subject}.")
-    rows = [(each.name, each.type, _lines(each), list[str]()) for each in deletion.records]
+    rows = [(each.name, each.type, record_lines(each), list[str]()) for each in deletion.records]
     notes = ["This cannot be undone, except from a backup.", *deletion.warnings]
     notes += (f"{label} is managed by {owner.name}, which may create it again" for label, owner in deletion.owners)
-    return _plan_page(
+    return plan_page(
         request, zone, token, rows=rows, notes=notes, heading=f"Delete {deletion.subject}", verb="Delete zone"
     )
 

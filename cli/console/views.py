@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cli.api.connection import CommandError
-from cli.console.changes import _collect
+from cli.console.changes import collect_errors
 from cli.console.cluster import zone_path
 from cli.console.server import Page, Redirect, Request
 from cli.record.access import is_partial
@@ -26,7 +26,7 @@ async def sources(request: Request) -> Page | Redirect:
         raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner")
     included = (zone["spec"].get("include") or {}).get("name", "")
     if request.is_post:
-        with _collect(errors):
+        with collect_errors(errors):
             lines = {name: request.field(name).splitlines() for name in SOURCE_FIELDS}
             spec = build_sources_patch(
                 zone, {name: [*filter(None, map(str.strip, each))] for name, each in lines.items()}

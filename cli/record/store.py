@@ -252,9 +252,7 @@ async def infer_zone(client: Client, text: str, namespace: str, kind: RecordType
 async def infer_zones(client: Client, text: str, namespace: str, kind: RecordType | None = None) -> list[Manifest]:
     """Find the Zones with the longest domain that contains a name or address, preferring `namespace`."""
     name, zones = parse_name(text), await Reader(client, namespace).list_zones()
-    # An address has its PTR record in an RFC 2317 zone, but the CNAME that leads there belongs in the parent.
-    classless = [each for each in zones if kind != "CNAME" and classless_name(text, each["spec"]["domainName"])]
-    zones = classless + [each for each in zones if is_at_or_below(name, each["spec"]["domainName"])]
+    zones = [each for each in zones if _contains(each["spec"]["domainName"], text, kind)]
     # Another tenant must not be able to attract records by declaring a Zone that is refused.
     zones = [each for each in zones if each["metadata"]["namespace"] == namespace or not _is_refused(each)] or zones
     domains = [each["spec"]["domainName"] for each in zones]
@@ -262,8 +260,17 @@ async def infer_zones(client: Client, text: str, namespace: str, kind: RecordTyp
         argument = "NETWORK/PREFIX" if name.endswith(REVERSE_SUFFIXES) else "DOMAIN"
         hint = f"give the full name, set --zone, or run `dns-api zone create {argument}`"
         raise InputError("name", f"no Zone contains {name}; {hint}{await _access_hint(client)}")
-    zones = [each for each in zones if each["spec"]["domainName"] == max(domains, key=len)]
+    return _prefer_own([each for each in zones if each["spec"]["domainName"] == max(domains, key=len)], namespace)
+
+
+def _prefer_own(zones: list[Manifest], namespace: str) -> list[Manifest]:
     return [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
+
+
+def _contains(domain: str, text: str, kind: RecordType | None) -> bool:
+    # An address has its PTR record in an RFC 2317 zone, but the CNAME that leads there belongs in the parent.
+    is_classless = kind != "CNAME" and classless_name(text, domain) is not None
+    return is_classless or is_at_or_below(parse_name(text), domain)
 
 
 def _is_refused(zone: Manifest) -> bool:
@@ -271,7 +278,7 @@ def _is_refused(zone: Manifest) -> bool:
 
 
 def _choose(zones: list[Manifest], namespace: str) -> Manifest:
-    zones = [each for each in zones if each["metadata"]["namespace"] == namespace] or zones
+    zones = _prefer_own(zones, namespace)
     if len(zones) > 1:
         names = ", ".join(str(ObjectKey.parse(each)) for each in zones)
         raise InputError("zone", f"several Zones match; specify one of {names} as the zone")

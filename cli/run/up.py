@@ -141,14 +141,7 @@ def up_command(
     An invalid manifest is reported and retried when its file changes; the others are still applied. SIGHUP
     reloads zone files, TSIG keys, the DNS over TLS certificate and cookie secrets.
     """
-    if prune and not manifests:
-        raise typer.BadParameter("requires -f", param_hint="--prune")
-    for path in manifests or ():
-        if not path.exists():
-            raise typer.BadParameter(f"{path}: no such file or directory", param_hint="-f")
-    with suppress(OSError):  # Permission errors are reported when the directory is opened.
-        if data_dir.exists() and not data_dir.is_dir():
-            raise typer.BadParameter(f"{data_dir} is not a directory", param_hint="--data-dir")
+    _check_paths(manifests or [], data_dir, prune=prune)
     server = server_options.build_config(SERVER_NAME)
     if dns:
         others = server.listen if server_options.listeners.listen else ()
@@ -180,6 +173,17 @@ def up_command(
         for text in dict.fromkeys(texts):
             typer.echo(f"error: {text}", err=True)
         raise typer.Exit(1) from error
+
+
+def _check_paths(manifests: list[Path], data_dir: Path, *, prune: bool) -> None:
+    if prune and not manifests:
+        raise typer.BadParameter("requires -f", param_hint="--prune")
+    for path in manifests:
+        if not path.exists():
+            raise typer.BadParameter(f"{path}: no such file or directory", param_hint="-f")
+    with suppress(OSError):  # Permission errors are reported when the directory is opened.
+        if data_dir.exists() and not data_dir.is_dir():
+            raise typer.BadParameter(f"{data_dir} is not a directory", param_hint="--data-dir")
 
 
 def _check_certificate(chain: Path | None, key: Path | None) -> ConsoleCertificate | None:

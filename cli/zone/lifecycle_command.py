@@ -243,10 +243,9 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             [row if has_views else row[: len(HEADER)] for row in table],
             "no zones found; create one with `dns-api zone create DOMAIN`",
         )
-        for zone in zones:
-            if guard_message(zone):
-                command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
-                typer.echo(f"a change to {zone['spec']['domainName']} needs confirmation; run `{command}`", err=True)
+        for zone in filter(guard_message, zones):
+            command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
+            typer.echo(f"a change to {zone['spec']['domainName']} needs confirmation; run `{command}`", err=True)
         return 0
 
     run_with_client(connection, show)

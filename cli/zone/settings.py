@@ -30,7 +30,7 @@ from cli.record.glue import build_glue
 from cli.record.published import is_generated
 from cli.record.store import Owner, Record, find_owner, list_records
 from cli.record.values import InputError
-from cli.zone.builder import head_from_parameters
+from cli.zone.builder import ApexError, head_from_parameters
 from cli.zone.lifecycle import zones_of_class
 from cli.zone.manifests import Manifest, class_key, zone_ref_key
 from cli.zone.setting import (
@@ -215,23 +215,31 @@ def plan_zone(
     zone, domain = effect.zone, Fqdn(effect.domain)
     if not effect.is_requested and not zone.get("status", {}).get("nameServers"):
         return effect  # A Zone that is not served, perhaps another tenant's, must not block the change.
-    old, new = (head_from_parameters(spec["parameters"], domain) for spec in (old_spec, new_spec))
+    old = new = head_from_parameters(new_spec["parameters"], domain)
+    with suppress(ApexError):  # The change may repair a class that is invalid.
+        old = head_from_parameters(old_spec["parameters"], domain)
     if is_generated(zone):  # Its NS records do not come from the class.
         return replace(effect, header=None if new.transfer == old.transfer else new)
     for server in set(new.name_servers) - set(old.name_servers):
         _check_name_server(server.name, server.addresses, domain, records)
     changes, notes = _plan_addresses(zone, old, new, records, readdressed if effect.is_requested else frozenset())
 
+    header = None if new == old else new
+    return replace(
+        effect, header=header, lines=_compare(zone, old, new, records, changes), changes=changes, notes=notes
+    )
+
+
+def _compare(
+    zone: Manifest, old: ZoneHeader, new: ZoneHeader, records: Sequence[Record], changes: Sequence[Change]
+) -> list[str]:
     replaced = {each.record.key for each in changes}
     remaining = [each for each in records if each.key not in replaced] + [each.new for each in changes if each.new]
-    before = _format_apex(zone, old, records) + [
-        line for each in changes if each.old for line in each.old.format_lines()
-    ]
-    after = _format_apex(zone, new, remaining) + [
-        line for each in changes if each.new for line in each.new.format_lines()
-    ]
-    header = None if new == old else new
-    return replace(effect, header=header, lines=format_diff(before, after), changes=changes, notes=notes)
+    before, after = _format_apex(zone, old, records), _format_apex(zone, new, remaining)
+    for change in changes:
+        before += change.old.format_lines() if change.old else ()
+        after += change.new.format_lines() if change.new else ()
+    return format_diff(before, after)
 
 
 def _format_apex(zone: Manifest, header: ZoneHeader, records: Sequence[Record]) -> list[str]:

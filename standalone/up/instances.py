@@ -77,6 +77,10 @@ def select_files(kubeconfig: Path | None, context: str | None, warn: WarningHand
         if running or _is_trusted(DEFAULT_KUBECONFIG):
             warn(f"using {files.origin if files else 'the cluster'}; for your `dns-api up`, add --context {UP_CONTEXT}")
         return files
+    return _select_local(running, context, warn)
+
+
+def _select_local(running: list[Path], context: str | None, warn: WarningHandler) -> KubeconfigFiles:
     if _is_trusted(DEFAULT_KUBECONFIG) and (not running or DEFAULT_KUBECONFIG.resolve() in running):
         running = [DEFAULT_KUBECONFIG]
     elif os.path.lexists(DEFAULT_KUBECONFIG):

@@ -151,6 +151,11 @@ def test_record_sets_that_the_user_did_not_mean_are_kept() -> None:
         assert manager in effect.notes[0]
 
 
+def test_invalid_class_can_be_repaired() -> None:
+    invalid = edit_spec(SPEC, {"notify": ["192.0.2.999"]})
+    assert plan_zone(ZoneEffect(ZONE, True), invalid, SPEC, [], frozenset()).lines == []
+
+
 def test_name_server_that_would_break_the_zone_is_refused() -> None:
     for is_requested in (True, False):
         with pytest.raises(InputError, match="needs an address"):
