@@ -13,7 +13,7 @@ from cli.console.server import Page, Redirect, Request
 from cli.record.access import is_partial
 from cli.zone.deletion import check_deletion, delete_zone, finish_deletion, plan_deletion
 from cli.zone.manifests import Manifest
-from cli.zone.setting import SETTINGS, Edits, normalize, settings_of
+from cli.zone.setting import DNSSEC, SETTINGS, Edits, normalize, settings_of
 from cli.zone.settings import (
     SettingsPlan,
     apply_settings,
@@ -76,6 +76,8 @@ async def review_settings(request: Request, zone: Manifest, edits: Edits, destin
         shown = {"plan": plan, "notes": _notes(plan), "conflict": conflict, "destination": destination}
         return Page("settings_plan", 409 if conflict else 200, zone=zone, **shown)
     applied, state = await apply_settings(client, plan), "They are not in effect yet; see the zone's status."
+    if DNSSEC.name in edits:  # Signing and unsigning take several steps.
+        return Redirect(destination, "Saved. Follow the progress below.")
     with suppress(KubeError):  # The write succeeded even if the user cannot watch it.
         if not await wait_for_settings(client, applied, WAIT_S, request.cluster.system_namespace):
             state = "They are in effect."

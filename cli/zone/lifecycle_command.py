@@ -268,7 +268,7 @@ def delete_command(
     planned: list[Deletion] = []
 
     async def prepare(client: Client) -> int:
-        zone = await get_zone(client, name, connection.namespace)
+        zone = await get_zone(client, name, connection.namespace, strict=True)
         planned.append(await plan_deletion(client, zone, await list_records(client, [zone], connection.namespace)))
         flags.require_namespace(zone, planned[0].subject)
         await check_deletion(client, planned[0], force=force)

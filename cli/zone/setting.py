@@ -234,7 +234,7 @@ CHANGE_GUARD: Final = Setting(
 )
 GUARD_MIN_RECORDS: Final = Setting(
     "change-guard-min-records",
-    "Guard from",
+    "Guarded zone size",
     ("changeGuard", "minRecords"),
     _parse_count,
     str(ChangeGuard().min_records),

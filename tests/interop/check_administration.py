@@ -153,7 +153,7 @@ async def test_console(lab: Lab, page: Page) -> None:  # noqa: F811 - a fixture
 
     await user.click("DNSSEC", "Sign the zone", "Apply")
     await lab.check_signed()
-    await look("04-dnssec", "KSK")
+    await look("04-dnssec", "Export private keys")
 
     await user.click("Update keys")
     await user.fill(name="router")
