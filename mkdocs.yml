@@ -45,6 +45,7 @@ nav:
     - guides/standalone.md
     - guides/console.md
     - guides/name-server.md
+    - guides/encrypted-dns.md
   - Providers:
     - guides/hosted.md
     - guides/second-server.md

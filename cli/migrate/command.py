@@ -28,6 +28,7 @@ from cli.dns_client import (
 )
 from cli.flags import with_option_groups
 from cli.migrate.plan import REGISTRY_TYPES, Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
+from cli.providers import find_registration
 from cli.remote import REMOTE_FLAGS, ZONE_ACCESS, RemoteFlags
 from cli.zone.builder import ImportTarget, ZoneImportError, parse_object_name, parse_provider_ref, zone_object_name
 from cli.zone.manifests import ManifestFormat, dump_manifests
@@ -134,7 +135,8 @@ def external_dns_command(
         ),
     ] = Policy.SYNC,
     identity: Annotated[
-        str | None, typer.Option(help="Identity for the ZoneClass of --policy upsert-only.", metavar="NAME")
+        str | None,
+        typer.Option(help="Identity or webhook endpoint for the ZoneClass of --policy upsert-only.", metavar="NAME"),
     ] = None,
     leave_to_sources: Annotated[
         bool,
@@ -229,6 +231,12 @@ def _print_manifests(
 def _retaining_class(target: ImportTarget, identity: str) -> dict[str, Any]:
     """Return a ZoneClass that, like `--policy=upsert-only`, leaves the records of deleted RecordSets in place."""
     namespace = {"namespace": target.namespace} if target.namespace else {}
+    parameters = {"recordDeletionPolicy": DeletionPolicy.RETAIN.value}
+    account: dict[str, Any] = {"identityRef": {"name": identity}}
+    provider = find_registration(target.provider.name)
+    if provider is not None and provider.class_parameter is not None:
+        parameters[provider.class_parameter] = identity
+        account = {}
     return {
         "apiVersion": ZONE_CLASSES.api_version,
         "kind": ZONE_CLASSES.kind,
@@ -236,8 +244,8 @@ def _retaining_class(target: ImportTarget, identity: str) -> dict[str, Any]:
         "spec": {
             "provider": target.provider.dump(),
             "controllerName": ProviderBinding.for_provider(target.provider.name).controller_name,
-            "identityRef": {"name": identity},
-            "parameters": {"recordDeletionPolicy": DeletionPolicy.RETAIN.value},
+            **account,
+            "parameters": parameters,
         },
     }
 

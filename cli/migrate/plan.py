@@ -17,7 +17,7 @@ from typing import Final
 
 from cli.providers import find_registration
 from cli.remote import REMOTE_FLAGS
-from cli.zone.builder import ImportTarget, Manifest
+from cli.zone.builder import ImportTarget, Manifest, ZoneImportError
 from cli.zone.importer import ZoneImport, import_zone
 from controllers.api.endpoint import ADOPTION_ANNOTATION
 from controllers.api.group import DESCRIPTION
@@ -326,6 +326,8 @@ def _description(entry: RegistryEntry | None) -> str:
 def _add_adoption(manifests: Iterable[Manifest], options: MigrationOptions) -> None:
     zone, *record_sets = manifests
     provider = find_registration(options.target.provider.name)
+    if provider and provider.finds_zones_by_domain and options.zone_adoption is not None:
+        raise ZoneImportError(f"{options.target.provider.name} finds a zone by its domain; omit --adopt-zone")
     if provider and provider.zone_adoption_key and options.zone_adoption is not None:
         zone["spec"]["adoption"] = {provider.zone_adoption_key: options.zone_adoption}
     if provider and provider.record_adoption:

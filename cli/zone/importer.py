@@ -164,6 +164,8 @@ class _Importer:
         manifests = tuple(build_zone_manifests(self._domain, self._apex, self._target))
         if self._target.adopted_id and not self._provider.record_adoption:
             raise ZoneImportError(f"{self._target.provider.name} cannot adopt the records of a file; omit --adopt-zone")
+        if self._target.adopted_id and self._provider.finds_zones_by_domain:
+            raise ZoneImportError(f"{self._target.provider.name} finds a zone by its domain; omit --adopt-zone")
         if self._adopted_id and self._provider.zone_adoption_key:
             manifests[-1]["spec"]["adoption"] = {self._provider.zone_adoption_key: self._adopted_id}
         return manifests
@@ -286,7 +288,8 @@ class _Importer:
             self._warnings.append(
                 f"{owner} {kind}: options of {self._source.provider} not imported: {', '.join(dropped)}"
             )
-        if self._adopted_id and self._provider.record_adoption:
+        adopts = self._adopted_id or self._provider.finds_zones_by_domain
+        if adopts and self._provider.record_adoption:
             adapted["adoption"] = dict(self._provider.record_adoption)
 
         ttl_s, style = adapted.get("ttl"), self._style

@@ -132,6 +132,16 @@ class EndpointTarget(Model):
 Ttl = Annotated[int | None, Field(ge=1, le=MAX_TTL_S, description="Time to live in seconds. Defaults to 300.")]
 
 
+MAX_PROPERTIES: Final = 16
+
+
+class ProviderProperty(Model):
+    """A provider-specific property for an external-dns webhook."""
+
+    name: Annotated[str, Field(min_length=1, max_length=128, description="Name, which the operator must allow.")]
+    value: Annotated[str, Field(max_length=512, description="Value, which is sent unchanged.")]
+
+
 class EndpointOptions(Model):
     """Settings of the records for a hostname's targets. A provider uses those that apply to it."""
 
@@ -141,6 +151,10 @@ class EndpointOptions(Model):
         bool | None, Field(description="Whether a Route 53 alias checks the health of its target. Defaults to true.")
     ] = None
     proxied: Annotated[bool | None, Field(description="Whether Cloudflare proxies the traffic.")] = None
+    provider_specific: Annotated[
+        tuple[ProviderProperty, ...] | None,
+        Field(max_length=MAX_PROPERTIES, description="Properties for the webhook provider.", json_schema_extra=_ATOMIC),
+    ] = None
 
 
 NO_OPTIONS: Final = EndpointOptions()
@@ -151,7 +165,10 @@ def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
     unique = set(options)
     if len(unique) <= 1:
         return next(iter(unique), NO_OPTIONS)
-    merged = dict(sorted(item for each in unique for item in each.dump().items()))
+    merged = dict(sorted(item for each in unique for item in each.dump().items() if item[0] != "providerSpecific"))
+    # Properties can depend on each other, so one source's are used as a whole.
+    lists = [each.provider_specific for each in unique if each.provider_specific]
+    merged["providerSpecific"] = max(lists, key=lambda found: [(each.name, each.value) for each in found], default=None)
     ttl_s = min((each.ttl for each in unique if each.ttl is not None), default=None)
     return EndpointOptions.model_validate({**merged, "ttl": ttl_s})
 

@@ -168,6 +168,13 @@ class ProviderRegistration:
     record_adoption: Mapping[str, Any] | None = None
     """A RecordSet's `spec.adoption`, if records can be adopted without knowing their IDs."""
     records: RecordStyle = field(default_factory=RecordStyle)
+    class_parameter: str | None = None
+    """For a provider without identities, the ZoneClass parameter that selects the account."""
+
+    @property
+    def finds_zones_by_domain(self) -> bool:
+        """Whether its zones already exist and need no ID, so that imported records may exist too."""
+        return self.record_adoption is not None and self.zone_adoption_key is None
 
     def enable(self, options: ProviderOptions) -> EnabledProvider:
         """Configure the provider. Raises MissingLibraryError or FlagError."""

@@ -117,6 +117,9 @@ class SharedZoneDriver(Driver):
     """A backend whose zones are shared with other writers, and whose records can be adopted."""
 
     @abstractmethod
+    def zones(self) -> Iterator[tuple[str, set[Record]]]: ...
+
+    @abstractmethod
     def record_adoption(self, domain: str, name: str) -> Object:
         """Return the `spec.adoption` for the A records of a name."""
 
@@ -131,9 +134,6 @@ class SharedZoneDriver(Driver):
 
 class CloudDriver(SharedZoneDriver):
     """A backend at which the provider can also create, adopt and delete zones."""
-
-    @abstractmethod
-    def zones(self) -> Iterator[tuple[str, set[Record]]]: ...
 
     @abstractmethod
     def create_zone(self, domain: str) -> Object:

@@ -33,6 +33,11 @@ from tests.controllers.providers.rfc2136.servers import HOST, KEY, KEY_NAME, SEC
 from tests.controllers.providers.webhook.services import SERVICES, Service
 from tools.ports import free_port
 
+NOT_IN_POWERDNS = (
+    "AMTRELAY AVC BRID DSYNC GPOS HHIT HIP ISDN NINFO NSAP NULL PX RESINFO RT TA TYPE65280 WALLET WKS X25 "
+    "CDNSKEY CDS DNSKEY"
+)
+"""PowerDNS 4.7 rejects updates of types that it does not know, and omits the last three from transfers."""
 INTERVALS: dict[str, Any] = {"change_poll_s": 0.01, "retry_s": 0.4, "max_retry_s": 0.8, "outage_s": 0.5, "grace_s": 0.2}
 
 
@@ -59,6 +64,9 @@ class ExistingZoneDriver(SharedZoneDriver):
 
     def has_zone(self, domain: str) -> bool:
         return domain in self._domains and bool(self.records(domain))
+
+    def zones(self) -> Iterator[tuple[str, set[Record]]]:
+        return ((each, self.records(each)) for each in self._domains)
 
     def records(self, domain: str) -> set[Record]:
         return {each for each in self.backend.records(domain) if each[1] != "SOA"}
@@ -130,6 +138,9 @@ class Rfc2136Driver(ExistingZoneDriver):
 
     def class_spec(self, policy: str) -> Object:
         return {"identityRef": {"name": self.name}, "parameters": {"nameServers": [f"{HOST}:{self.backend.port}"]}}
+
+    def supports(self, rdtype: str) -> bool:
+        return self.kind != "powerdns" or rdtype not in NOT_IN_POWERDNS.split()
 
     async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError):

@@ -26,13 +26,13 @@ from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from standalone.up.config import SYSTEM_NAMESPACE
 from tests.conformance.drivers import (
-    CloudDriver,
     CloudflareDriver,
     Driver,
     ExternalDriver,
     HostedDriver,
     NameServerDriver,
     Route53Driver,
+    SharedZoneDriver,
 )
 from tests.conformance.existing_zones import Rfc2136Driver, WebhookDriver
 from tests.controllers.providers.cloudflare import harness as cloudflare_world
@@ -191,7 +191,7 @@ class Harness:
                 for rrset in (*reply.answer, *reply.authority)
                 for rdata in rrset
             }
-        assert isinstance(driver, CloudDriver)
+        assert isinstance(driver, SharedZoneDriver)
         zones = [each for each in driver.zones() if is_within(name, each[0])]
         apex = max((each for each, _ in zones), key=len, default="")
         records = {

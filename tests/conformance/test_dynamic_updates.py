@@ -30,7 +30,7 @@ from kube.errors import Conflict, Forbidden, Unavailable
 from server.answer.forward import exchange
 from server.config import Address, ServerConfig
 from tests.conformance.drivers import rrset
-from tests.conformance.harness import CLOUDS, OWNER, Harness, key_of, record_set, start_harness, zone
+from tests.conformance.harness import CLOUDS, EXISTING_ZONES, OWNER, Harness, key_of, record_set, start_harness, zone
 from tests.product.update.client import Updater, key_manifests, nsupdate
 from tests.server.async_server import run_server
 from tools.ports import free_port
@@ -71,6 +71,7 @@ class Scenario:
     def __init__(self, harness: Harness, provider: str) -> None:
         self.harness, self.run, self.driver = harness, harness._run, harness.drivers[provider]
         self.domain = harness.new_domain()
+        harness.drivers[provider].prepare_zone(self.domain)
         self.zone = zone(OWNER, provider, self.domain)
         key, secret, update_key = key_manifests(OWNER, self.domain, zoneRef=key_of(self.zone))
         self.update_key = update_key
@@ -106,7 +107,7 @@ class Scenario:
                 return
 
 
-@pytest.mark.parametrize("provider", CLOUDS)
+@pytest.mark.parametrize("provider", [*CLOUDS, *EXISTING_ZONES])
 def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.apps.update.controller.PROVIDER_WAIT_S", 30)
     scenario = Scenario(harness, provider)

@@ -143,6 +143,13 @@ def test_nsupdate_during_an_adoption_loses_nothing(harness: Harness, case: Scena
 
 
 @on_rfc2136
+def test_name_with_escapes_converges(case: Scenario) -> None:
+    printer = case.record_set("printer", "TXT", {"values": ["a"]}, name=r"my\032\040old\041._ipp._tcp")
+    case.publish(case.zone, printer)
+    assert case.lookup(r"my\032\(old\)._ipp._tcp", "TXT") == rrset("TXT", "a")
+
+
+@on_rfc2136
 def test_programmed_waits_for_every_name_server(
     harness: Harness, case: Scenario, driver: Rfc2136Driver, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:

@@ -25,6 +25,7 @@ from controllers.api.zone_history import (
 from kube.errors import Forbidden, Unavailable
 from kube.objects import ObjectKey, ResourceRef
 from tests.conformance.harness import (
+    EXISTING_ZONES,
     INTRUDER,
     OWNER,
     PROVIDERS,
@@ -54,6 +55,7 @@ class Scenario:
     def __init__(self, harness: Harness, provider: str = "hosted") -> None:
         self.harness, self.provider, self.run, self.client = harness, provider, harness._run, harness._client
         self.domain = harness.new_domain()
+        harness.drivers[provider].prepare_zone(self.domain)
         self.zone = zone(OWNER, provider, self.domain, allowedRecordSets=grant("tenant", "A"))
         self.key = ObjectKey.parse(self.zone)
         harness.publish(self.zone)
@@ -100,7 +102,7 @@ class Scenario:
                 patch.undo()
 
 
-@pytest.mark.parametrize("provider", PROVIDERS)
+@pytest.mark.parametrize("provider", [*PROVIDERS, *EXISTING_ZONES])
 def test_changes_made_without_a_manager_are_recorded_and_rolled_back(harness: Harness, provider: str) -> None:
     case, names = Scenario(harness, provider), ("added", "changed", "deleted", "retyped")
     harness.publish(*map(case.a, names[1:]))

@@ -106,6 +106,21 @@ spec:
                         proxied:
                           type: boolean
                           description: Whether Cloudflare proxies the traffic.
+                        providerSpecific:
+                          type: array
+                          description: Properties for the webhook provider.
+                          maxItems: 16
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: object
+                            description: A provider-specific property for an external-dns webhook.
+                            properties:
+                              name:
+                                type: string
+                                description: Name, which the operator must allow.
+                              value:
+                                type: string
+                                description: Value, which is sent unchanged.
                     records:
                       type: array
                       description: Records of other types.

@@ -7,7 +7,15 @@ from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from controllers.api.endpoint import ENDPOINT_GROUP, MAX_HOSTNAMES, NO_OPTIONS, EndpointOptions, EndpointReason
+from controllers.api.endpoint import (
+    ENDPOINT_GROUP,
+    MAX_HOSTNAMES,
+    MAX_PROPERTIES,
+    NO_OPTIONS,
+    EndpointOptions,
+    EndpointReason,
+    ProviderProperty,
+)
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.plan import (
     KEEP,
@@ -29,6 +37,8 @@ _HARMLESS_NAMES: Final = frozenset({"ttl", "record-type", "cloudflare-record-com
 MAX_LIST_ITEMS: Final = 4 * MAX_HOSTNAMES
 """The most hostnames or targets that are read from one annotation or spec. Longer lists freeze the object's records."""
 _UNCHANGED_NOTICE: Final = "Records are left unchanged until you correct or remove it."
+_WEBHOOK_PREFIX: Final = "webhook-"
+_CONFLICTING_PREFIXES: Final = "conflicts with the same setting under another prefix"
 _ANNOTATION_ONLY: Final = "annotation-only"
 _DEFINED_ONLY: Final = "defined-hosts-only"
 _UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
@@ -150,19 +160,39 @@ def parse_annotations(annotations: Mapping[str, str], supported: Container[str])
 def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str]) -> Annotations:
     """Parse external-dns annotations, or the equivalent DNSEndpoint properties such as `aws/weight`."""
     values: dict[str, Any] = {}
+    properties: dict[str, ProviderProperty] = {}
     ignored, blockers = [], []
     for key, text in sorted(settings, reverse=True):
         name = key.partition("/")[2] if key.startswith(PREFIXES) else key.replace("/", "-")
         quoted = f"{key[:MAX_QUOTED_CHARS]}: {text[:MAX_QUOTED_CHARS]!r}"
-        if name in _FIELDS and name not in supported:
+        is_property = name.startswith(_WEBHOOK_PREFIX)
+        # Properties apply wherever the other options of records do.
+        if (is_property or name in _FIELDS) and ("alias" if is_property else name) not in supported:
             ignored.append(f"{quoted} has no effect on this kind of object. Move or remove it.")
+        elif is_property:
+            if error := _store_property(properties, key, text):
+                blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
         elif error := _store(values, name, text):
             if name in _HARMLESS_NAMES:
                 ignored.append(f"{quoted} is ignored because it {error}. Correct or remove it.")
             else:
                 blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
     options = {name: values.pop(name) for name in EndpointOptions.model_fields if name in values}
+    options["provider_specific"] = tuple(properties[name] for name in sorted(properties)) or None
     return Annotations(**values, options=EndpointOptions(**options), ignored=tuple(ignored), blockers=tuple(blockers))
+
+
+def _store_property(properties: dict[str, ProviderProperty], key: str, text: str) -> str | None:
+    """Store `webhook-NAME`, or a DNSEndpoint's `webhook/NAME`, as the latter. Returns an error message, if any."""
+    setting = key.partition("/")[2] if key.startswith(PREFIXES) else key
+    name = f"webhook/{setting[len(_WEBHOOK_PREFIX) :]}"
+    try:
+        parsed = ProviderProperty(name=name, value=text)
+    except ValueError:
+        return "is too long"
+    if name not in properties and len(properties) >= MAX_PROPERTIES:
+        return f"exceeds the limit of {MAX_PROPERTIES} properties"
+    return None if properties.setdefault(name, parsed) == parsed else _CONFLICTING_PREFIXES
 
 
 def _store(values: dict[str, Any], name: str, text: str) -> str | None:
@@ -181,4 +211,4 @@ def _store(values: dict[str, Any], name: str, text: str) -> str | None:
         values[field] += value
     elif field in {"controller", "hostname_source"}:
         del values[field]
-    return "conflicts with the same setting under another prefix"
+    return _CONFLICTING_PREFIXES

@@ -141,8 +141,16 @@ class PrimaryClient:
             reply = await exchange.receive()
         if reply.rcode() == dns.rcode.SERVFAIL:
             raise ProviderError(f"The server returned SERVFAIL for {self._domain}. See its log.")
+        if not reply.had_tsig:  # PowerDNS answers NOTAUTH without a TSIG error if it does not accept the key.
+            raise self._key_rejected()
         has_soa = any(each.rdtype == dns.rdatatype.SOA for each in reply.answer)
         return has_soa and bool(reply.flags & dns.flags.AA)
+
+    def _key_rejected(self) -> AccessDeniedError:
+        return AccessDeniedError(
+            f"The server did not accept the TSIG key for {self._domain}. Check the key's name, algorithm and "
+            "secret, and that the server has this zone and allows the key to transfer and update it."
+        )
 
     @asynccontextmanager
     async def _exchange(
@@ -158,10 +166,7 @@ class PrimaryClient:
             except (dns.tsig.PeerBadTime, dns.tsig.BadTime) as error:
                 raise no_response("The clocks of the server and dns-api differ too much for TSIG.") from error
             except _TSIG_ERRORS as error:
-                raise AccessDeniedError(
-                    f"The server did not accept the TSIG key for {self._domain}. Check the key's name, algorithm and "
-                    "secret, and that the server has this zone and allows the key to transfer and update it."
-                ) from error
+                raise self._key_rejected() from error
             except (OSError, EOFError, dns.exception.DNSException) as error:
                 raise no_response(f"The server sent no valid response to the {operation}.") from error
             finally:

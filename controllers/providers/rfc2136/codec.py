@@ -15,6 +15,7 @@ import dns.update
 import dns.wire
 
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
+from zonemodel.name import label_text
 from zonemodel.records import CORE_TYPES, RecordType
 
 _OPAQUE_NAME_TYPES: Final = frozenset(map(RecordType, ("MB", "MG", "MR", "MINFO")))
@@ -30,7 +31,8 @@ def read_rrsets(message: dns.message.Message, section: Sequence[dns.rrset.RRset]
         rdatas = [rdata.to_wire() or b"" for rdata in rrset]
         if record_type in _OPAQUE_NAME_TYPES:
             rdatas = [_expand_names(rdata, message.wire or b"") for rdata in rdatas]
-        yield RRset(rrset.name.to_text(omit_final_dot=True).lower(), record_type, rrset.ttl, tuple(sorted(rdatas)))
+        name = ".".join(label_text(label) for label in rrset.name.labels if label)
+        yield RRset(name, record_type, rrset.ttl, tuple(sorted(rdatas)))
 
 
 def _expand_names(rdata: bytes, message: bytes) -> bytes:
@@ -38,7 +40,7 @@ def _expand_names(rdata: bytes, message: bytes) -> bytes:
     parser = dns.wire.Parser(message + rdata, len(message))
     expanded = b""
     while parser.remaining():
-        expanded += parser.get_name().to_wire() or b""
+        expanded += parser.get_name(decompress=True).to_wire() or b""
     return expanded
 
 

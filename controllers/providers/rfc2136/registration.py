@@ -80,6 +80,6 @@ RFC2136: Final = ProviderRegistration(
     identity=IdentityKind(RFC2136_IDENTITIES, IDENTITY_CONDITIONS, ("tsig", "secretRef")),
     permissions=allow(SECRETS, ("get",)),
     egress_ports=(DNS_PORT,),
-    record_adoption={"enabled": True},
+    record_adoption={"enabled": True, "match": "Targets"},
     enabled=False,
 )

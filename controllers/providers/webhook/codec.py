@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Annotated, Any, Final
 
@@ -27,6 +26,9 @@ IS_UNREADABLE: Final = "The existing records with this name and type are an alia
 IS_AMBIGUOUS: Final = "The webhook lists different record sets with this name and type. Limit it to one zone per name."
 _WITHOUT_FINAL_DOT: Final = frozenset({RecordType.CNAME, RecordType.NS, RecordType.MX, RecordType.PTR})
 """The types whose targets external-dns sends without a trailing dot."""
+
+_NEEDLESS_QUOTES: Final = re.compile(r'( (?:mandatory|alpn|port|ipv4hint|ipv6hint)=)"([\w,.:/-]+)"')
+"""PowerDNS accepts these parameters only in the form in which it prints them."""
 
 _NULL_IS_EMPTY: Final = BeforeValidator(lambda value: value or ())
 
@@ -123,6 +125,10 @@ def decode(wire: WireRecordSet, endpoint: WebhookEndpoint) -> RRset | None:
     record_type = RecordType.parse(wire.record_type)
     if record_type is None:
         return None
+    if record_type is not RecordType.TXT and any(each.endswith(" ") for each in wire.targets):
+        # external-dns removes a final dot even if it is the whole name, as in a null MX record. A deletion needs it.
+        targets = tuple(f"{each}." if each.endswith(" ") else each for each in wire.targets)
+        wire = wire.model_copy(update={"targets": targets})
     properties = sorted((each.name, each.value) for each in wire.provider_specific if each.name in endpoint.properties)
     rrset = RRset(wire.name, record_type, wire.record_ttl or None, (), tuple(properties), raw=wire)
     if wire.set_identifier:
@@ -138,10 +144,7 @@ def _parse_target(record_type: RecordType, target: str, txt_format: TxtFormat) -
     if record_type is RecordType.TXT:
         is_quoted = txt_format is TxtFormat.QUOTED and target.startswith('"')
         return parse_rdata(record_type.code, target) if is_quoted else encode_text(target)
-    with suppress(ValueError):
-        return parse_rdata(record_type.code, target, dns.name.root)
-    # external-dns removes a final dot even if it is the whole name, as in a null MX record.
-    return parse_rdata(record_type.code, f"{target}.", dns.name.root)
+    return parse_rdata(record_type.code, target, dns.name.root)
 
 
 def encode(rrset: RRset, txt_format: TxtFormat) -> WireRecordSet:
@@ -161,6 +164,8 @@ def _format_target(record_type: RecordType, rdata: bytes, txt_format: TxtFormat)
     if record_type is RecordType.TXT and txt_format is TxtFormat.PLAIN:
         return join_strings(rdata).decode(errors="replace")
     text = format_rdata(record_type.code, rdata)
+    if record_type in (RecordType.HTTPS, RecordType.SVCB):
+        return _NEEDLESS_QUOTES.sub(r"\1\2", text)
     is_root = text.rpartition(" ")[2] == "."
     return text.removesuffix(".") if record_type in _WITHOUT_FINAL_DOT and not is_root else text
 

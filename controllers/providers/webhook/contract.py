@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import partial
 from typing import Annotated, Any, Final
 
 from pydantic import Field
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
-from controllers.api.endpoint import EndpointConversion, convert_to_standard_records
+from controllers.api.endpoint import (
+    MAX_PROPERTIES,
+    NO_OPTIONS,
+    ConversionInput,
+    EndpointConversion,
+    Fragment,
+    ProviderProperty,
+    Unconvertible,
+    convert_to_standard_records,
+)
 from controllers.api.provider import (
     Display,
     ProviderSpec,
@@ -36,8 +44,6 @@ from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipPara
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 
-MAX_PROPERTIES: Final = 16
-ENDPOINT: Final = EndpointConversion(BINDING.provider, partial(convert_to_standard_records, apex_alias=False))
 _DESCRIPTION: Final = "Manages records in existing zones through an external-dns webhook that the operator configured."
 
 
@@ -53,24 +59,30 @@ class Parameters(ExistingZoneParameters):
     ] = OwnershipParameter()
 
 
-class Property(Payload):
-    """A provider-specific property."""
-
-    name: Annotated[str, Field(min_length=1, max_length=128, description="Name, which the endpoint must allow.")]
-    value: Annotated[str, Field(max_length=512, description="Value, which is sent unchanged.")]
-
-
 class Options(Payload):
     """Settings of a RecordSet at a webhook."""
 
     provider_specific: Annotated[
-        tuple[Property, ...],
+        tuple[ProviderProperty, ...],
         Field(
             max_length=MAX_PROPERTIES,
             description="Properties to send with the records, as in a DNSEndpoint.",
             json_schema_extra={"x-kubernetes-list-type": "atomic"},
         ),
     ] = ()
+
+
+def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
+    """Convert to standard records that carry the source's provider-specific properties."""
+    fragments = convert_to_standard_records(request, apex_alias=False)
+    properties = (request.options or NO_OPTIONS).provider_specific
+    if isinstance(fragments, Unconvertible) or not properties:
+        return fragments
+    options = Options(provider_specific=properties).dump()
+    return tuple(each.model_copy(update={"options": options}) for each in fragments)
+
+
+ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
 
 
 def evaluate_parameters(payload: Mapping[str, Any] | None) -> Parameters | ConditionResult:

@@ -66,6 +66,7 @@ WEBHOOK: Final = ProviderRegistration(
     endpoint=ENDPOINT,
     flags=(ENDPOINTS_FLAG,),
     egress_ports=(443,),  # The sidecars share the manager's pod.
-    record_adoption={"enabled": True},
+    record_adoption={"enabled": True, "match": "Targets"},
+    class_parameter="endpoint",
     enabled=False,
 )

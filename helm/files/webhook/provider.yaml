@@ -96,14 +96,14 @@ spec:
                 x-kubernetes-list-type: atomic
                 items:
                   type: object
-                  description: A provider-specific property.
+                  description: A provider-specific property for an external-dns webhook.
                   required:
                   - name
                   - value
                   properties:
                     name:
                       type: string
-                      description: Name, which the endpoint must allow.
+                      description: Name, which the operator must allow.
                       minLength: 1
                       maxLength: 128
                     value:

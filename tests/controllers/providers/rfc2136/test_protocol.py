@@ -77,6 +77,13 @@ async def test_transfer_joins_record_sets_across_messages() -> None:
         assert await client.transfer() == [rrset("A", "192.0.2.1", "192.0.2.2"), rrset("TXT", "a")]
 
 
+async def test_compressed_names_in_opaque_types_are_expanded() -> None:
+    question_name = "c00c"
+    mailbox = record("MB", rf"\# 4 0161{question_name}")
+    async with scripted(lambda query: respond(query, [SOA, mailbox, SOA])) as client:
+        assert await client.transfer() == [rrset("MB", f"a.{DOMAIN}.")]
+
+
 @pytest.mark.parametrize(
     ("script", "error"),
     [
@@ -103,17 +110,21 @@ async def test_transfer_is_bounded(limit: str, monkeypatch: pytest.MonkeyPatch) 
 
 
 async def test_zone_is_missing_only_if_the_server_is_not_authoritative() -> None:
-    def notauth_then(*answer: dns.rrset.RRset, rcode: str = "NOERROR") -> Script:
+    def notauth_then(*answer: dns.rrset.RRset, rcode: str = "NOERROR", unsigned: int | None = None) -> Script:
         return lambda query: (
             respond(query, rcode="NOTAUTH")
             if query.question[0].rdtype == dns.rdatatype.AXFR
-            else respond(query, list(answer), rcode=rcode)
+            else respond(query, list(answer), rcode=rcode, unsigned=unsigned)
         )
 
     for script in (notauth_then(rcode="REFUSED"), notauth_then(rcode="NXDOMAIN")):
         async with scripted(script) as client:
             assert await client.transfer() is None
-    for script, error in ((notauth_then(SOA), "refused"), (notauth_then(rcode="SERVFAIL"), "SERVFAIL")):
+    for script, error in (
+        (notauth_then(SOA), "refused"),
+        (notauth_then(rcode="SERVFAIL"), "SERVFAIL"),
+        (notauth_then(rcode="NOTAUTH", unsigned=0), "TSIG key"),
+    ):
         async with scripted(script) as client:
             with pytest.raises(ProviderError, match=error):
                 await client.transfer()

@@ -15,13 +15,15 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from controllers.api.endpoint import ConversionInput, merge_options
+from controllers.apps.source.annotations import COMMON_NAMES, OPTION_NAMES, PREFIXES, parse_annotations, parse_settings
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
 from controllers.providers.webhook.backend import WebhookBackend, accept_adjustment, check_item
 from controllers.providers.webhook.client import NoResponseError, RequestFailedError, WebhookClient
 from controllers.providers.webhook.codec import DomainFilter, WebhookCodec, WireRecordSet, decode_listing, encode
 from controllers.providers.webhook.config import TxtFormat, WebhookEndpoint, load_endpoints
-from controllers.providers.webhook.contract import Parameters, check_endpoint
+from controllers.providers.webhook.contract import Parameters, check_endpoint, convert_endpoint
 from controllers.providers.webhook.ownership_backend import WebhookOwnershipBackend
 from controllers.providers.webhook.zone import Sightings, WebhookZone
 from ownership.errors import ConflictError, RejectedError, UnavailableError
@@ -77,12 +79,19 @@ def test_ownership_needs_txt_records() -> None:
         ("MX", "0 .", "0 .", "0 "),
         ("SRV", "1 2 3 example.net.", "1 2 3 example.net.", "1 2 3 example.net"),
         ("TXT", '"v=spf1 -all"', '"v=spf1 -all"', "v=spf1 -all"),
+        ("HTTPS", '1 . alpn="h2,h3" port="8443"', "1 . alpn=h2,h3 port=8443", "1 . alpn=h2,h3 port=8443"),
+        ("TXT", '"a "', '"a "', "a "),
         ("TXT", '"a" "b"', '"a" "b"', '"a" "b"'),
     ],
 )
 def test_targets_follow_the_conventions_of_external_dns(rdtype: str, text: str, sent: str, listed: str) -> None:
     assert encode(rrset(rdtype, text), TxtFormat.QUOTED).targets == (sent,)
     assert decoded(wire(rdtype, listed, name=f"{WWW.upper()}.")) == [rrset(rdtype, text)]
+
+
+def test_null_mx_is_sent_back_with_its_dot() -> None:
+    (found,) = decoded(wire("MX", "0 ", "1 example.net"))
+    assert encode(found, TxtFormat.QUOTED).targets == ("0 .", "1 example.net")
 
 
 def test_plain_txt_keeps_its_quotes() -> None:
@@ -336,3 +345,30 @@ async def test_malformed_listing_is_not_an_empty_zone(body: bytes, monkeypatch: 
 async def test_null_is_an_empty_listing() -> None:
     async with http_client(200, b"null") as client:
         assert (await client.list_records(), await client.get_filter()) == ([], DomainFilter())
+
+
+def test_annotations_become_properties() -> None:
+    annotated = parse_annotations({f"{PREFIXES[0]}webhook-dns-tier": "a"}, COMMON_NAMES).options
+    assert parse_settings([("webhook/dns-tier", "a")], OPTION_NAMES).options == annotated
+    other = parse_annotations({f"{PREFIXES[0]}webhook-dns-tier": "0", f"{PREFIXES[0]}ttl": "5"}, COMMON_NAMES).options
+    targets = [{"type": "IPAddress", "value": "192.0.2.1"}]
+    request = {"hostname": WWW, "name": "www", "zone": {"domainName": DOMAIN}, "targets": targets}
+    expected = {"providerSpecific": [{"name": "webhook/dns-tier", "value": "a"}]}
+    for options, ttl_s, converted in ((merge_options([other, annotated]), 5, expected), (None, 300, None)):
+        fragments = convert_endpoint(ConversionInput.model_validate({**request, "options": options}))
+        assert isinstance(fragments, tuple)
+        assert [(each.ttl, each.options) for each in fragments] == [(ttl_s, converted)]
+    assert parse_annotations({f"{PREFIXES[0]}webhook-tier": "a"}, {"target"}).ignored
+
+
+@pytest.mark.parametrize(
+    ("annotations", "problem"),
+    [
+        ({f"{PREFIXES[0]}webhook-tier": "a" * 513}, "too long"),
+        ({f"{PREFIXES[0]}webhook-{number}": "a" for number in range(17)}, "limit of 16"),
+        ({f"{prefix}webhook-tier": prefix for prefix in PREFIXES}, "conflicts"),
+    ],
+)
+def test_invalid_property_annotation_freezes_the_records(annotations: dict[str, str], problem: str) -> None:
+    (blocker,) = parse_annotations(annotations, COMMON_NAMES).blockers
+    assert problem in blocker

@@ -1,0 +1,192 @@
+"""The RFC 2136 and webhook providers in `dns-api up`, used from the command line as their guides describe."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+
+from tests.cli.command import run_process
+from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET, Bind
+from tests.controllers.providers.route53 import harness as route53
+from tests.controllers.providers.webhook.services import FakeWebhook, Service
+from tests.helm.rbac_proxy import background_loop
+from tests.product.availability.cloud import Cloud, serving_route53
+from tests.product.claim import manifest
+from tests.product.product import Product
+from tools.polling import poll_until
+
+Object = dict[str, Any]
+REGISTRY = '"heritage=external-dns,external-dns/owner=prod,external-dns/resource=service/default/www"'
+
+
+@dataclass(frozen=True)
+class Installation:
+    product: Product
+    folder: Path
+    bind: Bind
+    aws: Cloud
+    webhook: Service
+    webhook_url: str
+
+    def run(self, *args: str) -> str:
+        result = run_process(*args, environment={"KUBECONFIG": str(self.product.kubeconfig)}, folder=self.folder)
+        assert result.code == 0, result.stdout + result.stderr
+        return result.stdout
+
+    def apply(self, *manifests: Object) -> None:
+        in_default = [{**each, "metadata": {**each["metadata"], "namespace": "default"}} for each in manifests]
+        (self.folder / "manifests.yaml").write_text(yaml.safe_dump_all(in_default))
+        self.run("apply", "-f", "manifests.yaml")
+
+    def addresses(self, backend: Bind | Service, name: str) -> set[str]:
+        return {
+            text for owner, kind, _, text in backend.records(name.partition(".")[2]) if (owner, kind) == (name, "A")
+        }
+
+
+def provider(name: str) -> Object:
+    return {"name": f"{name}.dns.appthrust.io", "version": "v1alpha1"}
+
+
+def zone_class(name: str, **spec: object) -> Object:
+    binding = {"provider": provider(name), "controllerName": f"{name}.dns.appthrust.io/controller"}
+    return manifest("ZoneClass", name, binding | spec)
+
+
+@contextmanager
+def serving(service: Service) -> Iterator[str]:
+    async def handle(request: web.BaseRequest) -> web.Response:
+        status, body = await service.handle(request.method, request.path, json.loads(await request.read() or "null"))
+        return web.Response(status=status) if status == 204 else web.json_response(body)
+
+    server = RawTestServer(handle)
+    with background_loop() as loop:
+        asyncio.run_coroutine_threadsafe(server.start_server(), loop).result()
+        try:
+            yield f"http://{HOST}:{server.port}"
+        finally:
+            asyncio.run_coroutine_threadsafe(server.close(), loop).result()
+
+
+@pytest.fixture(scope="module")
+def up(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installation]:
+    folder = tmp_path_factory.mktemp("existing")
+    with ExitStack() as stack:
+        bind, webhook, aws = Bind(folder / "bind"), FakeWebhook(folder, stack), stack.enter_context(serving_route53())
+        stack.callback(bind.stop)
+        url = stack.enter_context(serving(webhook))
+        endpoints = [{"name": "main", "url": url, "namespaces": ["default"], "types": ["A", "TXT", "MX"]}]
+        (folder / "endpoints.yaml").write_text(yaml.safe_dump(endpoints))
+        (folder / "key").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}\n")
+        patch = stack.enter_context(pytest.MonkeyPatch.context())
+        for name, value in aws.environment.items():
+            patch.setenv(name, value)
+        flags = ["--rfc2136", "--route53", "--route53-change-check-seconds=0.1", "--health-check-networks=127.0.0.0/24"]
+        flags += ["--webhook", "--webhook-endpoints", str(folder / "endpoints.yaml")]
+        product = Product(folder, options=flags)
+        stack.callback(product.stop)
+        product.start()
+
+        installation, server = Installation(product, folder, bind, aws, webhook, url), f"{HOST}:{bind.port}"
+        tsig = {"keyName": KEY_NAME, "secretRef": {"name": "tsig", "key": "secret"}}
+        identity = manifest("RFC2136Identity", "bind", {"server": server, "tsig": tsig})
+        installation.apply(
+            {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "tsig"}, "stringData": {"secret": SECRET}},
+            identity | {"apiVersion": "rfc2136.dns.appthrust.io/v1alpha1"},
+            zone_class("rfc2136", identityRef={"name": "bind"}, parameters={"nameServers": [server]}),
+            zone_class("webhook", parameters={"endpoint": "main"}),
+        )
+        yield installation
+    assert product.logged_errors() == ""
+
+
+def test_one_ingress_is_published_to_a_hosted_zone_route53_and_bind(up: Installation) -> None:
+    domain, name = route53.DOMAIN, f"shop.{route53.DOMAIN}"
+    up.bind.add_zone(domain)
+    zones = [
+        manifest("Zone", each, {"domainName": domain, "zoneClassRef": {"name": each}, "provider": provider(each)})
+        for each in ("hosted", "route53", "rfc2136")
+    ]
+    for each in zones:
+        each["spec"]["sources"] = {"select": [{"kinds": ["Ingress"]}]}
+    hosted = zone_class("hosted", parameters={"nameServers": [{"name": "ns.example.net"}]})
+    up.apply(hosted, route53.identity(), route53.zone_class("route53"), *zones)
+    up.run("wait", "zones", "hosted", "route53", "rfc2136")
+
+    def answers() -> list[set[str]]:
+        served = {str(rdata) for rrset in up.product.dns.query(name, "A").answer for rdata in rrset}
+        return [served, up.aws.addresses().get("shop", set()), up.addresses(up.bind, name)]
+
+    for address in ("192.0.2.1", "192.0.2.2"):
+        metadata = {"name": "shop", "annotations": {"external-dns.kubernetes.io/target": address}}
+        spec = {"rules": [{"host": name}]}
+        up.apply({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
+        poll_until(lambda address=address: answers() == [{address}] * 3, "the address at all three providers", 60)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["rfc2136", "webhook"])
+def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> None:
+    domain, server = f"{kind}.test", f"{HOST}:{up.bind.port}"
+    backend = up.bind if kind == "rfc2136" else up.webhook
+    holders = {backend, up.bind}  # BIND also stands in for the name servers behind the webhook.
+    for each in holders:
+        each.add_zone(domain)
+    for owner, rdtype, text in (
+        ("www", "A", "192.0.2.1"),
+        ("a-www", "TXT", REGISTRY),
+        ("mail", "MX", "1 example.net."),
+    ):
+        for each in holders:
+            each.set_records(domain, f"{owner}.{domain}", rdtype, 300, text)
+    before = backend.records(domain)
+    migrated = imported = ("--webhook", f"{domain}@{up.webhook_url}")
+    if kind == "rfc2136":
+        migrated = ("--provider", kind, "--server", server, "--tsig-keys", "key")
+        imported = ("--provider", kind, "--axfr", server, "--origin", domain, "--tsig-keys", "key")
+
+    migrate = ("migrate", "external-dns", "--plan", "--zone", domain, *migrated)
+    retaining, *_ = yaml.safe_load_all(up.run(*migrate, "--policy", "upsert-only", "--identity", "main"))
+    up.apply(retaining, *yaml.safe_load_all(up.run(*migrate)))
+    up.run("wait", "recordsets")
+    up.run("zone", "import", *imported, "--zone-class", kind, "--apply", "--verify-server", server)
+    assert backend.records(domain) == before, "adoption must not write"
+
+    up.run("record", "set", f"www.{domain}", "A", "192.0.2.2")
+    up.run("record", "delete", f"mail.{domain}", "MX")
+    assert up.addresses(backend, f"www.{domain}") == {"192.0.2.2"}
+    assert not any(each[1] == "MX" for each in backend.records(domain))
+    if kind == "rfc2136":
+        up.run("verify", domain, "--server", server)
+
+
+@pytest.mark.slow
+def test_new_zone_with_health_checks_is_backed_up(up: Installation) -> None:
+    up.bind.add_zone("health.test")
+    up.run("zone", "create", "health.test", "--zone-class", "rfc2136")
+    with socket.create_server(("127.0.0.11", 0)) as healthy:
+        check = {"protocol": "TCP", "port": healthy.getsockname()[1], "intervalSeconds": 1, "failureThreshold": 1}
+        spec = {"zoneRef": {"name": "health.test"}, "provider": provider("rfc2136"), "name": "www", "type": "A"}
+        spec |= {
+            "ttl": 5,
+            "a": {"addresses": ["127.0.0.11", "127.0.0.12"]},
+            "options": {"routing": {"healthCheck": check}},
+        }
+        up.apply(manifest("RecordSet", "checked", spec))
+        poll_until(lambda: up.addresses(up.bind, "www.health.test") == {"127.0.0.11"}, "only the healthy address", 60)
+    up.run("plan", "-f", "manifests.yaml")
+    up.run("backup", "backup.json")
+    saved = json.loads((up.folder / "backup.json").read_text())["objects"]
+    for kind, name in (("RFC2136Identity", "bind"), ("Secret", "tsig")):
+        assert name in {each["metadata"]["name"] for each in saved[kind]}
