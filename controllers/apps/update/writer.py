@@ -17,7 +17,7 @@ from dns.rcode import Rcode
 from pydantic import ConfigDict, TypeAdapter
 
 from controllers.api.condition import ConditionStatus
-from controllers.api.group import API_VERSION, RECORD_SETS
+from controllers.api.group import API_VERSION, CORE_FINALIZER, RECORD_SETS
 from controllers.api.managed_by import find_adoption_obstacle
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, parse_record_set
@@ -196,6 +196,7 @@ class Transaction:
             "namespace": namespace,
             "name": self._live[key].meta.name if key in self._live else next(unused),
             "labels": {DYNAMIC_LABEL: "true"},
+            "finalizers": [CORE_FINALIZER],  # Otherwise, composition would have to wait for a write that adds it.
             "annotations": {KEY_ANNOTATION: content.writer, VALUES_ANNOTATION: dump_json(origins).decode()},
         }
         spec = {
