@@ -37,7 +37,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory, dyndns_port: int) -> Iterato
     """An installation with the zones of a BIND server that Kea and nsupdate have changed."""
     folder, authority = tmp_path_factory.mktemp("clients"), CertificateAuthority()
     pair = KeyPairFiles(folder)
-    authority.write(pair, 2, "localhost", "127.0.0.1")
+    authority.write(pair, 2, "127.0.0.1")
     (folder / "ca.pem").write_bytes(authority.pem)
     dyndns = (
         f"--dyndns=127.0.0.1:{dyndns_port}",
@@ -109,7 +109,7 @@ def test_ddclient_and_inadyn_use_dyndns2(shell: Shell, dyndns_port: int) -> None
     shell.follow(ROUTER)
     password = shell.ok("dns-api key show router -o dyndns").split()[-1]
     shell.ok("dns-api wait updatekey/router --for=condition=Accepted")
-    page = ROUTER.replace("dyn.example.org:8443", f"localhost:{dyndns_port}").replace("PASSWORD", password)
+    page = ROUTER.replace("dyn.example.org:8443", f"127.0.0.1:{dyndns_port}").replace("PASSWORD", password)
     clients = ((run_ddclient, code_blocks(page, "ini")[0]), (run_inadyn, code_blocks(page, "nginx")[0]))
     for number, (run, config) in enumerate(clients, start=10):
         addresses = {"A": f"203.0.113.{number}", "AAAA": f"2001:db8::{number}"}

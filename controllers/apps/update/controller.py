@@ -52,6 +52,7 @@ WORKERS: Final = 64
 WORKERS_PER_NAMESPACE: Final = 16
 """A worker waits for publication, so one tenant's stalled zones could otherwise occupy them all."""
 _BUSY_RETRY_S: Final = 0.2
+_CHEAP_CHECK_S: Final = 0.002
 _DENIALS: Final = (BadRequest, Forbidden, Invalid, TooLarge)
 
 _log = structlog.get_logger(__name__)
@@ -71,6 +72,11 @@ class Update:
     @property
     def waits_until_served(self) -> bool:
         return self.key.spec.respond_when == "Served"
+
+    def finish(self, result: RejectedError | None) -> None:
+        """Deliver the first result, unless the task that waits for it was cancelled."""
+        if not self.result.done():
+            self.result.set_result(result)
 
 
 class UpdateReconciler:
@@ -158,7 +164,7 @@ class UpdateReconciler:
             await self._retry_or_fail(scope, batch, error)
             return
         for update, result in results.items():
-            update.result.set_result(result)
+            update.finish(result)
         if undo and not batch[0].waits_until_served:
             # The next undo log pauses composition, so an unbroken series of batches would never be published.
             with suppress(TimeoutError, RejectedError):
@@ -298,7 +304,8 @@ class UpdateReconciler:
                     started_s = time.thread_time()
                     if predicate():
                         return
-                    await asyncio.sleep(4 * (time.thread_time() - started_s))  # Limits CPU use in a large zone.
+                    if (used_s := time.thread_time() - started_s) > _CHEAP_CHECK_S:
+                        await asyncio.sleep(4 * used_s)  # Limits CPU use in a large zone.
                     await changed.wait()
         finally:
             del self._waiters[scope]
@@ -337,5 +344,4 @@ def _touched_by(updates: list[Update]) -> set[RRsetKey]:
 
 def _fail(batch: list[Update], error: RejectedError) -> None:
     for update in batch:
-        if not update.result.done():
-            update.result.set_result(error)
+        update.finish(error)

@@ -136,7 +136,7 @@ class UpdateGateway:
             no_cname = Record(records[0].name, RdataType.CNAME, NONE, 0, b"")
             update = Update(key, [no_cname], records)
             self._reconciler.submit(update)
-            if rejection := await asyncio.shield(update.result):
+            if rejection := await update.result:
                 raise rejection
         except Exception as error:  # One update must not stop the gateway.
             failure, unexpected = _as_rejection(error), not isinstance(error, RejectedError | KubeError)
@@ -238,7 +238,7 @@ class UpdateGateway:
                 if record.name is not None and not view.is_hosted:
                     view.require_grant(record.name, record.rdtype)
             self._reconciler.submit(update)
-            if rejection := await asyncio.shield(update.result):
+            if rejection := await update.result:
                 raise rejection
         except Exception as error:  # One update must not stop the gateway.
             failure, unexpected = _as_rejection(error), not isinstance(error, RejectedError | KubeError)

@@ -158,6 +158,11 @@ class KeyStore:
         """Verify a signature with cached data. Raises RejectedError or KubeError."""
         if (key := self.find(request.key_name.to_text(omit_final_dot=True))) is None:
             raise RejectedError("Unknown key. A key's name is NAME.NAMESPACE.", Rcode.NOTAUTH, Rcode.BADKEY)
+        # `confirm` reads the Secret anyway, so only a signature that fails is a reason to read it now.
+        if cached := self.state(key).cached:
+            with suppress(RejectedError):
+                request.verify(cached.secret, key.spec.algorithm)
+                return key
         request.verify((await self.read_cached(key)).secret, key.spec.algorithm)
         return key
 

@@ -51,11 +51,13 @@ async def test_targets_are_returned_as_sent(harness: Harness) -> None:
     updater = await create_key(harness)
     sent = {
         ("@", "MX"): {"10 ASPMX.L.EXAMPLE.NET.", "20 alt.aspmx.l.example.net."},
-        ("www", "CNAME"): {f"Web.{harness.domain.upper()}."},
+        ("www", "CNAME"): {"Web.Example.net."},
         ("_x._tcp", "SRV"): {"0 0 1 Host.Example.net."},
     }
     lines = [f"add {name} 60 {kind} {value}" for (name, kind), values in sent.items() for value in values]
-    assert await updater.send(*lines, "add sub 60 NS NS.Example.net.") == "NOERROR"
+    # In one message, this client would compress the targets into the same case.
+    for line in (*lines, "add sub 60 NS NS.Example.net."):
+        assert await updater.send(line) == "NOERROR"
     for question, values in sent.items():
         for reply in (harness.query(*question), await updater.exchange(updater.signed_query(*question))):
             assert set(map(str, reply.answer[0])) == values
