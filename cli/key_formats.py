@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import ip_address
-from typing import Any, assert_never
+from typing import Any, Final, assert_never
 
 import yaml
 
@@ -14,6 +14,8 @@ from cli.api.connection import CommandError
 from controllers.api.update_key import DYNDNS_PATH, UpdateKey, tsig_name
 
 Address = tuple[str, int]
+_KEA_TIMEOUT_MS: Final = 2000
+"""Kea's default of 100 ms leaves no room for a cluster or a busy machine."""
 
 
 class KeyFormat(StrEnum):
@@ -111,8 +113,12 @@ def _format_kea(credentials: Credentials, host: str, port: int) -> str:
         {"name": each.name, "algorithm": each.key.spec.algorithm.upper(), "secret": credentials.secret}
         for each in (credentials.main, *credentials.reverse)
     ]
-    settings = {"tsig-keys": keys, "forward-ddns": domains(credentials.main)}
-    settings["reverse-ddns"] = domains(*credentials.reverse)
+    settings = {
+        "dns-server-timeout": _KEA_TIMEOUT_MS,
+        "tsig-keys": keys,
+        "forward-ddns": domains(credentials.main),
+        "reverse-ddns": domains(*credentials.reverse),
+    }
     return json.dumps({"DhcpDdns": settings}, indent=2)
 
 

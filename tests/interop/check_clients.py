@@ -121,19 +121,26 @@ def test_ddclient_and_inadyn_use_dyndns2(shell: Shell, dyndns_port: int) -> None
         assert {kind: dig(shell, f"home.example.org {kind}")[0] for kind in addresses} == addresses
 
 
+def wait_until_registered(shell: Shell, leases: dict[str, str]) -> None:
+    questions = " ".join(f"{name}.lan.example.org A -x {address}" for name, address in leases.items())
+    expected = [each for name, address in leases.items() for each in (address, f"{name}.lan.example.org.")]
+    poll_until(lambda: dig(shell, questions) == expected, "all A and PTR records", limit_s=20)
+    shell.ok("kubectl wait recordsets --all --for=condition=Programmed")
+
+
 def test_kea_changes_imported_leases_and_registers_a_burst(shell: Shell) -> None:
+    """Kea keeps its default timeout, so this needs a machine that is not overloaded."""
     shell.ok(code_blocks(DHCP, "sh")[0])
     ddns = json.loads((shell.folder / "kea-dhcp-ddns.conf").read_text())
+    del ddns["DhcpDdns"]["dns-server-timeout"]
     shell.ok("dns-api wait updatekey/dhcp updatekey/dhcp-reverse --for=condition=Accepted")
     # The laptop moves to another address, and a new client gets the one that the phone had.
     moved = {"laptop": "192.0.2.103", "tablet": "192.0.2.102"}
     burst = {f"host{number}": f"192.0.2.{110 + number}" for number in range(10)}
     with run_kea(shell.folder / "kea", ddns, DHCP_SETTINGS) as kea:
-        kea.request_leases(moved)
-        kea.request_leases(burst)
-    questions = [f"{name}.lan.example.org A -x {address}" for name, address in (moved | burst).items()]
-    expected = [each for name, address in (moved | burst).items() for each in (address, f"{name}.lan.example.org.")]
-    poll_until(lambda: dig(shell, " ".join(questions)) == expected, "all A and PTR records")
+        for leases in (moved, burst):
+            kea.request_leases(leases)
+            wait_until_registered(shell, leases)
     shell.ok(code_blocks(DHCP, "sh")[1])
 
 

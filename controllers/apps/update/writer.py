@@ -37,7 +37,7 @@ from kube.timestamp import format_time, utc_now
 from zonemodel.records import RecordType, decode_rrset, decode_spelling, present_body_fields
 from zonemodel.records.rdata import canonical_rdata
 
-_CONCURRENCY: Final = 16
+_CONCURRENCY: Final = 8
 _UNDO_LOG: Final = TypeAdapter(
     list[tuple[str, int, int, str, list[tuple[bytes, str, int]]]],
     config=ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"),

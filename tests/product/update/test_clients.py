@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import dns.edns
@@ -61,6 +62,11 @@ async def test_targets_are_returned_as_sent(harness: Harness) -> None:
     for question, values in sent.items():
         for reply in (harness.query(*question), await updater.exchange(updater.signed_query(*question))):
             assert set(map(str, reply.answer[0])) == values
+    # A target in the zone ends like the question, to which the response could point.
+    in_zone = f"Web.{harness.domain.upper()}."
+    assert await replace(updater, domain=harness.domain.upper()).send(f"add www 60 CNAME {in_zone}") == "NOERROR"
+    for reply in (harness.query("www", "CNAME"), await updater.exchange(updater.signed_query("www", "CNAME"))):
+        assert str(reply.answer[0][0]) == in_zone
     assert str(harness.query("sub", "NS").authority[0][0]) == "NS.Example.net."
     assert await updater.send("delete @ MX 10 aspmx.l.example.net.", "add www 60 CNAME web.test.") == "NOERROR"
     harness.assert_answered([claim("www", "CNAME", "web.test")])
