@@ -27,7 +27,7 @@ import dns.update
 
 from bench.dns_zone import ORIGIN
 from bench.name_server import BIND, KNOT, ROOT, NameServer, run_server, scratch_directory
-from bench.report import Measurement, median
+from bench.report import Measurement, compare, median
 from bench.standalone_process import StandaloneProcess, run_standalone
 
 TIMEOUT_S: Final = 30
@@ -65,15 +65,12 @@ def measure() -> Iterator[Measurement]:
             if server.is_installed:
                 primaries[server.name] = Primary(stack.enter_context(run_primary(server, key)), ORIGIN, key)
         for workload in WORKLOADS:
-            results = _compare(primaries, workload)
+            results = _take_turns(primaries, workload)
+            if BIND.name in results:
+                pair = {name: results.pop(name) for name in (SERVED, BIND.name)}
+                yield from compare(workload.title, pair, "ms", workload.times_bind)
             for name, elapsed_ms in results.items():
                 yield Measurement(f"{workload.title}: {name}", elapsed_ms, "ms")
-            if BIND.name in results:
-                ratio, servers = (
-                    results[SERVED] / results[BIND.name],
-                    {name: results[name] for name in (SERVED, BIND.name)},
-                )
-                yield Measurement(f"{workload.title} (ms)", ratio, "x", at_most=workload.times_bind, servers=servers)
 
 
 def create_key(up: StandaloneProcess, respond_when: str) -> Primary:
@@ -106,7 +103,7 @@ def run_primary(server: NameServer, key: dns.tsig.Key) -> Iterator[int]:
             yield process.port
 
 
-def _compare(primaries: dict[str, Primary], workload: Workload) -> dict[str, float]:
+def _take_turns(primaries: dict[str, Primary], workload: Workload) -> dict[str, float]:
     samples: dict[str, list[float]] = {name: [] for name in primaries}
     for turn in range(workload.rounds):
         for position, (name, primary) in enumerate(primaries.items()):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Annotated, Final
+from typing import Annotated
 
 import typer
 
@@ -38,7 +38,6 @@ ServerOption = Annotated[
         metavar="HOST:PORT", help="Server address for --output. Default: `dns-api up` or the gateway's Service."
     ),
 ]
-_DHCP_TYPES: Final = ("A", "AAAA", "DHCID")
 
 
 class RespondWhen(StrEnum):
@@ -115,19 +114,16 @@ def create_command(
     key = ObjectKey(connection.namespace, name)
     if error := validate_host_name(tsig_name(key)):
         raise typer.BadParameter(f"the key name {tsig_name(key)} {error}", param_hint="NAME")
-    # Kea gives up on a response after a fraction of a second, and then skips the PTR record.
-    default_types, default_response = (
-        (_DHCP_TYPES, RespondWhen.STORED) if chosen is KeyFormat.KEA else ((), RespondWhen.SERVED)
-    )
     request = KeyRequest(
         key,
         zone,
         names=names or (),
-        types=types or default_types,
+        types=types or (),
         acme=acme,
         adopt=adopt,
         dyndns=dyndns,
-        respond_when=(respond_when or default_response).capitalize(),
+        respond_when=respond_when.capitalize() if respond_when else None,
+        dhcp=chosen is KeyFormat.KEA,
         reverse_zones=reverse_zones or (),
     )
 

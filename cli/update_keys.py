@@ -39,6 +39,7 @@ class KeyRequest:
     """The key to create. Zones are given as on the command line, and empty `names` or `types` allow all.
 
     With `acme`, `names` are those of the certificates. Each of `reverse_zones` gets its own key, for PTR and DHCID.
+    `dyndns` and `dhcp` narrow the default types to those that such a client needs.
     """
 
     key: ObjectKey
@@ -48,7 +49,8 @@ class KeyRequest:
     acme: bool = False
     adopt: bool = False
     dyndns: bool = False
-    respond_when: str = "Served"
+    dhcp: bool = False
+    respond_when: str | None = None
     reverse_zones: Sequence[str] = ()
 
 
@@ -95,7 +97,8 @@ def _build_scope(request: KeyRequest) -> dict[str, Any]:
     types = [each.upper() for each in request.types]
     if request.dyndns:
         return {"names": list(request.names or ["*"]), "types": types or ["A", "AAAA"], "dyndns": {}}
-    return {"names": list(request.names or ["*"]), "types": types or ["*"]}
+    default_types = ["A", "AAAA", "DHCID"] if request.dhcp else ["*"]
+    return {"names": list(request.names or ["*"]), "types": types or default_types}
 
 
 def _build_manifest(request: KeyRequest, name: str, zone: ObjectKey, scope: dict[str, Any]) -> Manifest:
@@ -105,8 +108,8 @@ def _build_manifest(request: KeyRequest, name: str, zone: ObjectKey, scope: dict
     spec = {"zoneRef": zone._asdict(), "secretRef": {"name": f"{request.key.name}-tsig"}, **scope}
     if request.adopt:
         spec["adopt"] = True
-    if request.respond_when != "Served":
-        spec["respondWhen"] = request.respond_when
+    # Kea gives up on a response after a fraction of a second, and then skips the PTR record.
+    spec["respondWhen"] = request.respond_when or ("Stored" if request.dhcp else "Served")
     return {**_HEADER, "metadata": key._asdict(), "spec": spec}
 
 

@@ -53,6 +53,8 @@ async def _create(request: Request, zone: Manifest) -> Page:
         acme="acme" in request.form,
         adopt="adopt" in request.form,
         dyndns=output is KeyFormat.DYNDNS,
+        dhcp=output is KeyFormat.KEA,
+        reverse_zones=_split(request.field("reverse")),
     )
     server = None
     with suppress(CommandError):
