@@ -226,15 +226,20 @@ async def get_zone(
             text = parse_name(name)
             zones = [await reader.read_zone(ObjectKey(scope, text))]
     named = [each for each in zones if ObjectKey.parse(each) == (scope if qualified else namespace, text)]
-    matches = (named if qualified or not strict else []) or [
-        each for each in zones if each["metadata"]["name"] == text or each["spec"]["domainName"] == parse_domain(text)
-    ]
+    is_name_enough = qualified or not strict
+    matches = named if named and is_name_enough else _with_name_or_domain(zones, text)
     if not matches:
         raise InputError("zone", f"no Zones match {text}; see `dns-api zone list`{await _access_hint(client)}")
     zone = _choose(matches, namespace)
     if is_partial(zone) and not partial:
         raise CommandError(f"you cannot read Zone {ObjectKey.parse(zone)}; ask its owner to run this command")
     return zone
+
+
+def _with_name_or_domain(zones: list[Manifest], text: str) -> list[Manifest]:
+    return [
+        each for each in zones if each["metadata"]["name"] == text or each["spec"]["domainName"] == parse_domain(text)
+    ]
 
 
 async def _access_hint(client: Client) -> str:

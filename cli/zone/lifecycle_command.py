@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Sequence
 from functools import partial
 from typing import Annotated, Final
 
@@ -235,20 +235,20 @@ def list_command(all_namespaces: AllNamespacesOption = False, *, flags: CommonFl
             count = secondary_status(zone).get("recordSets", counts[key])
             state = str(count), dnssec_status(zone).get("phase", "-"), summarize_status(zone)
             rows.append((spec["domainName"], key.namespace, *setup, *state, key.name, server_group_of(zone) or "-"))
-        # The last columns are needed only to tell apart the Zones of one domain.
-        has_views = len({row[0] for row in rows}) < len(rows) or any(map(server_group_of, zones))
-        table = [(*HEADER, "ZONE", "SERVER GROUP"), *sorted(rows)]
-        flags.print_list(
-            zones,
-            [row if has_views else row[: len(HEADER)] for row in table],
-            "no zones found; create one with `dns-api zone create DOMAIN`",
-        )
+        flags.print_list(zones, _zone_table(rows), "no zones found; create one with `dns-api zone create DOMAIN`")
         for zone in filter(guard_message, zones):
             command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
             typer.echo(f"a change to {zone['spec']['domainName']} needs confirmation; run `{command}`", err=True)
         return 0
 
     run_with_client(connection, show)
+
+
+def _zone_table(rows: Sequence[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """Sort the rows and add the header. The last two columns are shown only if they tell views apart."""
+    table = [(*HEADER, "ZONE", "SERVER GROUP"), *sorted(rows)]
+    has_views = len({row[0] for row in rows}) < len(rows) or any(row[-1] != "-" for row in rows)
+    return table if has_views else [row[: len(HEADER)] for row in table]
 
 
 def delete_command(

@@ -19,6 +19,7 @@ from server.config import Address, ServerConfig
 from tests.product.update.client import Updater
 from tests.server.async_server import ANY_PORT, query_rdata, run_server, wait_until
 from tools.ports import free_port
+from zonemodel.hosted_zone import GROUP_PREAMBLE
 
 KEY = dns.tsig.Key("key.default", bytes(32))
 FORGED = dns.tsig.Key("forged.default", bytes(32))
@@ -79,7 +80,7 @@ async def test_signed_request_waits_for_a_gateway_that_restarts(
         reply = asyncio.ensure_future(anext(replies))
         await refused.wait()
         async with await asyncio.start_server(echo, "127.0.0.1", port):
-            assert await reply == wire
+            assert (await reply, await anext(replies)) == (GROUP_PREAMBLE, wire)
 
 
 async def accept_only_key(packet: bytes, client: str) -> AsyncGenerator[bytes]:

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from functools import partial
-from itertools import islice
 from typing import Any, Final
 
+from controllers.apps.routeparent.controller import setup_route_parent_controller
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.source.controller import MapFunc, Source, is_loading
 from controllers.apps.source.gateway_plan import (
@@ -22,18 +22,16 @@ from controllers.apps.source.gateway_plan import (
     allows_namespace,
     could_attach,
     evaluate_route,
-    find_unsupported_parents,
     parse_gateway,
     parse_route,
     plan_endpoint,
     route_hostnames,
 )
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published
-from controllers.apps.source.writer import MAX_WARNING_EVENTS, endpoint_key
+from controllers.apps.source.writer import endpoint_key
 from controllers.runtime.controller import Controller, Watches
-from controllers.runtime.recorder import EventType
 from kube.informer import Change, Informer
-from kube.objects import ObjectKey, ObjectMeta, ObjectReference
+from kube.objects import ObjectKey, ObjectMeta
 
 POLL_S: Final = 1.0
 GATEWAY_INDEX: Final = "gateway"
@@ -86,18 +84,7 @@ class GatewayPlanner:
         return desired
 
     def watch_parents(self, watches: Watches) -> Controller[ObjectKey]:
-        """Create the controller that warns of unsupported parents. No Gateway's reconcile would see such a route."""
-
-        async def reconcile(key: ObjectKey) -> None:
-            for route in filter(None, (routes.get(key) for routes in self._routes)):
-                regarding = ObjectReference.from_meta(route.ref, route.meta)
-                for each in islice(find_unsupported_parents(route), MAX_WARNING_EVENTS):
-                    self._context.recorder.event(regarding, EventType.WARNING, each.reason, each.message)
-
-        controller = Controller("endpoint-route-parents", reconcile, workers=1)
-        for routes in self._routes:
-            watches.watch(routes, _map_changed_spec, controller)
-        return controller
+        return setup_route_parent_controller(self._routes, self._context.recorder, watches)
 
     def _may_have_unread_route(self, gateway: Gateway, labels: NamespaceLabels) -> bool:
         """Return whether a route that has never been decoded is in a namespace that the Gateway allows."""
@@ -141,12 +128,6 @@ def _map_route(change: Change[Route]) -> Iterator[ObjectKey]:
     for each in (change.old, change.new):
         if each is not None:
             yield from _parent_gateways(each)
-
-
-def _map_changed_spec(change: Change[Route]) -> list[ObjectKey]:
-    old, new = change.old, change.new
-    is_status_update = old is not None and new is not None and old.meta.generation == new.meta.generation
-    return [] if is_status_update else [change.key]
 
 
 def _parent_gateways(route: Route) -> tuple[ObjectKey, ...]:

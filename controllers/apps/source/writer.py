@@ -102,8 +102,7 @@ class EndpointWriter:
         valid = {name: desired.hostnames[name] for name in hostnames.published}
         errors = dict.fromkeys(error for each in valid.values() for error in each.targets.errors[:MAX_WARNING_EVENTS])
         self._warn(owner, *desired.warnings, *(SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors))
-        if existing is not None and existing.status.observed_generation == existing.meta.generation:
-            self._warn(owner, *(SourceWarning(*each) for each in find_warnings(existing.status)))
+        self._warn(owner, *_status_warnings(existing))
         specs, delay_s = self._resolve(owner.key, valid, published)
         if not specs:
             messages = (f"{each.hostname}: {each.message}" for each in hostnames.skipped)
@@ -201,6 +200,13 @@ class EndpointWriter:
             counts[regarding] += 1
             if counts[regarding] <= MAX_WARNING_EVENTS:
                 self._context.recorder.event(regarding, EventType.WARNING, each.reason, each.message)
+
+
+def _status_warnings(endpoint: EndpointRecordSet | None) -> list[SourceWarning]:
+    """Return the problems with the choice of Zones, which users look for on the source."""
+    if endpoint is None or endpoint.status.observed_generation != endpoint.meta.generation:
+        return []
+    return [SourceWarning(*each) for each in find_warnings(endpoint.status)]
 
 
 def _build_hostname(name: str, desired: DesiredHostname) -> HostnameSpec:

@@ -17,6 +17,7 @@ async def test_view_gets_its_own_keys_although_the_parent_has_the_ds_record_of_t
     await rig.secure()
     public_ds, view = rig.status["ds"], zone_unit(rig.inputs.domain, name="internal")
     rig.units.units.append(view)
+    rig.status = {}
     rig.inputs = ZoneInputs(
         key=view.key, domain=rig.inputs.domain, group="internal", policy=POLICY, header=rig.inputs.header
     )

@@ -1,0 +1,1 @@
+"""Warnings on routes whose parents dns-api does not support."""
