@@ -72,7 +72,8 @@ def _shared_keys(model: type[Model]) -> dict[str, Any]:
     holder = type("Fields", (), {})()
     for name in model.model_fields:
         setattr(holder, name, None)
-    return vars(holder)
+    fields: dict[str, Any] = vars(holder)
+    return fields
 
 
 @lru_cache(maxsize=_MAX_INTERNED)
