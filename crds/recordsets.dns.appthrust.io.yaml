@@ -454,6 +454,7 @@ spec:
                       maxLength: 32768
             default:
               observedGeneration: 0
+            x-kubernetes-map-type: atomic
     additionalPrinterColumns:
     - name: Zone
       type: string

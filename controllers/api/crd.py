@@ -42,8 +42,10 @@ class KindDefinition:
     """The inputs needed to generate the CRD of one kind.
 
     A `strict` kind enforces all constraints in its schema. Other kinds leave them to the admission webhook, which
-    reports all errors at once. `immutable` lists spec fields by dotted path. An `atomic_spec` has a single owner in
-    `metadata.managedFields`, which then does not repeat the key of every list item.
+    reports all errors at once. `immutable` lists spec fields by dotted path.
+
+    `atomic` names `spec` or `status` if only one controller writes it. `metadata.managedFields` then has one entry for it,
+    instead of one for every field and list item.
     """
 
     ref: ResourceRef
@@ -55,7 +57,7 @@ class KindDefinition:
     categories: tuple[str, ...] = ("dns",)
     strict: bool = True
     immutable: tuple[str, ...] = ()
-    atomic_spec: bool = False
+    atomic: tuple[str, ...] = ()
 
 
 def condition_column(kind: str) -> PrinterColumn:
@@ -116,6 +118,7 @@ KINDS = (
         short_names=("rrset",),
         strict=False,
         immutable=("zoneRef", "provider", "type", "name"),
+        atomic=("status",),
     ),
     KindDefinition(
         ZONE_UNITS,
@@ -226,8 +229,6 @@ def build_crd(kind: KindDefinition) -> dict[str, Any]:
 def _root_schema(kind: KindDefinition) -> dict[str, Any]:
     spec = structural_schema(kind.spec, strict=kind.strict)
     spec["description"] = f"Desired state of the {kind.ref.kind}."
-    if kind.atomic_spec:
-        spec["x-kubernetes-map-type"] = "atomic"
     for path in kind.immutable:
         _make_immutable(spec, path.split("."))
     properties: dict[str, Any] = {
@@ -242,6 +243,8 @@ def _root_schema(kind: KindDefinition) -> dict[str, Any]:
         if "conditions" in kind.status.model_fields and kind.ref != ZONE_UNITS:
             # kstatus treats an object without status as healthy, and one with an old generation as in progress.
             properties["status"]["default"] = {"observedGeneration": 0}
+    for name in kind.atomic:
+        properties[name]["x-kubernetes-map-type"] = "atomic"
     return {"type": "object", "description": kind.description, "required": ["spec"], "properties": properties}
 
 

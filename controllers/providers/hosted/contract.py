@@ -65,7 +65,7 @@ HOSTED_ZONE: Final = KindDefinition(
         AGE,
     ),
     immutable=("page.zone", "page.digest"),
-    atomic_spec=True,
+    atomic=("spec",),
 )
 
 
