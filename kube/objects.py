@@ -145,6 +145,8 @@ class ObjectMeta:
     creation_timestamp: str = ""
     owner_uids: tuple[str, ...] = ()
     spec_managers: SpecManagers = field(default=(), repr=False, compare=False)
+    is_applied: bool = field(default=False, repr=False, compare=False)
+    """Whether a client owns fields through server-side apply."""
     key: ObjectKey = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -164,6 +166,7 @@ class ObjectMeta:
         if problem := find_oversized_metadata(metadata):
             raise ValueError(problem)
         get = metadata.get
+        managed_fields = get("managedFields") or []
         annotations = get("annotations")
         if annotations and not all_annotations:
             annotations = _select_used_annotations(annotations)
@@ -179,7 +182,8 @@ class ObjectMeta:
             deletion_timestamp=get("deletionTimestamp"),
             creation_timestamp=get("creationTimestamp") or "",
             owner_uids=tuple(owner["uid"] for owner in get("ownerReferences") or ()),
-            spec_managers=_parse_spec_managers(get("managedFields") or [], obj.get("spec") or {}),
+            spec_managers=_parse_spec_managers(managed_fields, obj.get("spec") or {}),
+            is_applied=any(entry.get("operation") == "Apply" for entry in managed_fields),
         )
 
     @property

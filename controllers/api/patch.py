@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from kube.objects import ObjectMeta
 from zonemodel.model import Model
 
 PatchOperation = dict[str, Any]
@@ -15,13 +16,15 @@ def resource_version_precondition(resource_version: str) -> PatchOperation:
     return {"op": "replace", "path": "/metadata/resourceVersion", "value": resource_version}
 
 
-def stop_tracking_fields() -> PatchOperation:
-    """Return an operation that clears `metadata.managedFields`. It has no effect on a subresource.
+def stop_tracking_fields(meta: ObjectMeta) -> list[PatchOperation]:
+    """Return the operations that clear `metadata.managedFields`, unless a client needs them. They have no effect on a subresource.
 
     The API server then tracks no fields until someone uses server-side apply on the object ("Clearing managedFields"
     in the Kubernetes documentation of server-side apply). For a long keyed list, that halves the size of every write.
     """
-    return {"op": "add", "path": "/metadata/managedFields", "value": [{}]}
+    if meta.is_applied:
+        return []  # A provider that applies its status could no longer remove an entry by leaving it out.
+    return [{"op": "add", "path": "/metadata/managedFields", "value": [{}]}]
 
 
 def diff(old: Model, new: Model, path: str) -> list[PatchOperation]:

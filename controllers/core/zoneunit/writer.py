@@ -233,7 +233,7 @@ class ZoneUnitWriter:
         self._expectations.expect_write(inputs.key, ObjectKey(inputs.key.namespace, name), "")
 
     async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool = False) -> None:
-        operations = [resource_version_precondition(unit.meta.resource_version), stop_tracking_fields()]
+        operations = [resource_version_precondition(unit.meta.resource_version), *stop_tracking_fields(unit.meta)]
         if _needs_finalizer(unit.meta):
             operations.append(
                 {"op": "add", "path": "/metadata/finalizers", "value": [*unit.meta.finalizers, CORE_FINALIZER]}

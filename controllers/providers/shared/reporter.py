@@ -248,7 +248,7 @@ class StatusReporter:
                 {"op": "add", "path": FINALIZERS_PATH, "value": [PROVIDER_FINALIZER]},
             ]
         # A create is always tracked, and this is the first write after it.
-        version = yield Patch(ZONE_UNITS, part.key, [*operations, stop_tracking_fields()])
+        version = yield Patch(ZONE_UNITS, part.key, [*operations, *stop_tracking_fields(part.meta)])
         self._finalizers.record(part.key, version, True)
 
     def _patch_status(
