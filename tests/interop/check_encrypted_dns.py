@@ -30,7 +30,7 @@ key "transfer.example" {{ algorithm hmac-sha256; secret "{SECRET}"; }};
 
 
 def test_examples_work(tmp_path: Path) -> None:
-    command = [ROOT / "tools/with-netns", sys.executable, "-m", __name__]
+    command = [str(ROOT / "tools/with-netns"), sys.executable, "-m", __name__]
     subprocess.run(command, cwd=tmp_path, env=os.environ | {"PYTHONPATH": str(ROOT)}, check=True)
 
 

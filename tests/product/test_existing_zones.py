@@ -8,6 +8,7 @@ import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -124,15 +125,15 @@ def test_one_ingress_is_published_to_a_hosted_zone_route53_and_bind(up: Installa
     up.apply(hosted, route53.identity(), route53.zone_class("route53"), *zones)
     up.run("wait", "zones", "hosted", "route53", "rfc2136")
 
-    def answers() -> list[set[str]]:
+    def all_answer(address: str) -> bool:
         served = {str(rdata) for rrset in up.product.dns.query(name, "A").answer for rdata in rrset}
-        return [served, up.aws.addresses().get("shop", set()), up.addresses(up.bind, name)]
+        return [served, up.aws.addresses().get("shop", set()), up.addresses(up.bind, name)] == [{address}] * 3
 
     for address in ("192.0.2.1", "192.0.2.2"):
         metadata = {"name": "shop", "annotations": {"external-dns.kubernetes.io/target": address}}
         spec = {"rules": [{"host": name}]}
         up.apply({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
-        poll_until(lambda address=address: answers() == [{address}] * 3, "the address at all three providers", 60)
+        poll_until(partial(all_answer, address), "the address at all three providers", 60)
 
 
 @pytest.mark.slow
@@ -151,10 +152,10 @@ def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> No
         for each in holders:
             each.set_records(domain, f"{owner}.{domain}", rdtype, 300, text)
     before = backend.records(domain)
-    migrated = imported = ("--webhook", f"{domain}@{up.webhook_url}")
+    migrated = imported = ["--webhook", f"{domain}@{up.webhook_url}"]
     if kind == "rfc2136":
-        migrated = ("--provider", kind, "--server", server, "--tsig-keys", "key")
-        imported = ("--provider", kind, "--axfr", server, "--origin", domain, "--tsig-keys", "key")
+        migrated = ["--provider", kind, "--server", server, "--tsig-keys", "key"]
+        imported = ["--provider", kind, "--axfr", server, "--origin", domain, "--tsig-keys", "key"]
 
     migrate = ("migrate", "external-dns", "--plan", "--zone", domain, *migrated)
     retaining, *_ = yaml.safe_load_all(up.run(*migrate, "--policy", "upsert-only", "--identity", "main"))
@@ -177,7 +178,7 @@ def test_new_zone_with_health_checks_is_backed_up(up: Installation) -> None:
     up.run("zone", "create", "health.test", "--zone-class", "rfc2136")
     with socket.create_server(("127.0.0.11", 0)) as healthy:
         check = {"protocol": "TCP", "port": healthy.getsockname()[1], "intervalSeconds": 1, "failureThreshold": 1}
-        spec = {"zoneRef": {"name": "health.test"}, "provider": provider("rfc2136"), "name": "www", "type": "A"}
+        spec: Object = {"zoneRef": {"name": "health.test"}, "provider": provider("rfc2136"), "name": "www", "type": "A"}
         spec |= {
             "ttl": 5,
             "a": {"addresses": ["127.0.0.11", "127.0.0.12"]},

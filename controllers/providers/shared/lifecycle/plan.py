@@ -206,11 +206,16 @@ class Planner:
             return plan.block(invalid_item_result(item.error).programmed)
         if foreign:
             return self._plan_conflict(plan, foreign, listing)
+        return self._plan_records(plan, saved, listing, replaces_records=replaces_records)
+
+    def _plan_records(self, plan: Plan, saved: RecordSetState, listing: Listing, *, replaces_records: bool) -> Plan:
+        """Plan a valid item whose name and type have no foreign records."""
+        item = plan.item
         # `spec.adoption` describes how a RecordSet began. It does not stop one from creating records later.
         is_new = not saved.may_own_records and not replaces_records
         if is_new and item.adoption is not None and not item.adoption.may_update:
             return self._plan_adoption(plan, item.adoption, listing)
-        change = self.provider.codec.diff(item, owned)
+        change = self.provider.codec.diff(item, plan.owned)
         if change is not None and change.created:
             # A listing may have missed the records of an earlier attempt, so keep recognizing them.
             plan = replace(plan, state=replace(plan.state, intent=saved.intent))

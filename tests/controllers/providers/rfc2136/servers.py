@@ -74,7 +74,8 @@ class Server(ABC):
         self.process.stop(signal.SIGKILL)
 
     def records(self, domain: str) -> set[Record]:
-        messages = dns.query.xfr(HOST, domain, port=self.port, keyring=KEY, relativize=False, lifetime=TIMEOUT_S)
+        keys = {KEY.name: KEY}
+        messages = dns.query.xfr(HOST, domain, port=self.port, keyring=keys, relativize=False, lifetime=TIMEOUT_S)
         return {
             (rrset.name.to_text(True), dns.rdatatype.to_text(rrset.rdtype), rrset.ttl, _to_text(rdata, message))
             for message in messages
@@ -193,6 +194,7 @@ class PowerDns(Server):
             "local-address": HOST,
             "local-port": self.port,
             "dnsupdate": "yes",
+            "8bit-dns": "yes",
             "api": "yes",
             "api-key": self.API_KEY,
             "webserver-port": self._api_port,
