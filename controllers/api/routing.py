@@ -212,7 +212,8 @@ def parse_routing(model: type[RoutingT], payload: object) -> RoutingT:
         path = PATH + "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in detail["loc"])
         if detail["type"] == "extra_forbidden":
             raise ValueError(f"{path}: is not supported by this provider") from error
-        raise ValueError(f"{path}: {detail['msg'][:1].lower()}{detail['msg'][1:]}") from error
+        message = detail["msg"].removeprefix("Value error, ")
+        raise ValueError(f"{path}: {message[:1].lower()}{message[1:]}") from error
 
 
 def canonical_value(record_type: RecordType, text: str, path: str) -> str:

@@ -10,7 +10,7 @@ from typing import Final, cast
 
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.route53.client import HostedZone, Route53Api
-from controllers.providers.route53.codec import MAX_BATCH, Route53Record, group_by_key
+from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53Record, group_by_key
 from controllers.providers.route53.contract import (
     Parameters,
     SameNamePolicy,
@@ -29,6 +29,7 @@ from controllers.providers.route53.errors import (
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES, Route53Identity
 from controllers.providers.route53.ownership_backend import Route53Backend, delete_ownership_records
 from controllers.providers.route53.records import Route53Records
+from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from controllers.providers.route53.state import OPERATIONS, Route53Format
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, CreationTokenUsedError
@@ -76,6 +77,7 @@ def describe_provider(
         unsaved_parameters=frozenset({"tags"}),
         caches_zone=True,  # an account may send only five requests per second
         checks_type_conflicts=False,
+        routing=Route53Routing,
     )
 
 
@@ -156,7 +158,7 @@ class HostedZoneBackend(Backend):
         for change in changes:
             message = f"{change.request[-1].action} was submitted as change {change_id}."
             self.events.on_record_set(change.item.key, "Route53RecordSetChangeSubmitted", message)
-        created_ids = {change.item.key: (change.item.desired.id,) for change in changes if change.created}
+        created_ids = {change.item.key: _created_ids(change) for change in changes if change.created}
         return Receipt(created_ids, change_id, is_proof=True)
 
     async def is_pending(self, change_id: str) -> bool:
@@ -207,3 +209,7 @@ class HostedZoneBackend(Backend):
 
     def _describe(self, operation: ZoneOperation, zone_id: str) -> str:
         return f"{OPERATIONS[operation]} of hosted zone {zone_id} for {self.spec.domain_name}"
+
+
+def _created_ids(change: Change) -> tuple[str, ...]:
+    return tuple(each.record.id for each in change.request if each.action is ChangeAction.CREATE)

@@ -15,6 +15,7 @@ from ipaddress import IPv4Address, IPv6Address
 from itertools import starmap
 from typing import Any, Final, NamedTuple
 
+from controllers.providers.route53.routing import POLICY_FIELDS, SetPolicy
 from controllers.providers.shared.lifecycle.model import BatchSize
 from ownership.member import Member
 from zonemodel.records import RecordBodies, RecordType, body_field, record_values
@@ -251,6 +252,7 @@ CODECS: Final[Mapping[str, Route53Codec]] = {
 
 
 _SIMPLE_ROUTING_FIELDS: Final = frozenset({"Name", "Type", "TTL", "ResourceRecords", "AliasTarget"})
+_MEMBER_FIELDS: Final = _SIMPLE_ROUTING_FIELDS | {"SetIdentifier", "HealthCheckId", *POLICY_FIELDS}
 
 ApiRecordSet = Mapping[str, Any]
 """A ResourceRecordSet in the format of the AWS SDK."""
@@ -290,11 +292,22 @@ RecordContent = RecordValues | Alias
 
 @dataclass(frozen=True, slots=True)
 class Route53Record:
-    """A record set in parsed and raw form. `content` is None for unsupported features such as routing policies."""
+    """A record set in parsed and raw form.
+
+    Attributes:
+        answer: None if the record set has a feature that no RecordSet can express, such as geoproximity routing.
+        policy: Set if the record set is a member of a routing policy and has an `answer`.
+    """
 
     key: RecordKey
-    content: RecordContent | None
+    answer: RecordContent | None
     raw: ApiRecordSet = field(compare=False)
+    policy: SetPolicy | None = None
+
+    @property
+    def content(self) -> RecordContent | None:
+        """The answer of a record set with simple routing, or None for any other."""
+        return self.answer if self.policy is None else None
 
     @property
     def name(self) -> str:
@@ -311,7 +324,6 @@ class Route53Record:
 
     @property
     def id(self) -> str:
-        """dns-api writes no routing policies, so a record set that has one never has the ID of an owned one."""
         return self.key.id if self.routing_id is None else f"{self.key.id} {self.routing_id}"
 
 
@@ -329,14 +341,15 @@ def group_by_key(records: Iterable[Route53Record]) -> ObservedRecords:
 def parse_record(raw: ApiRecordSet) -> Route53Record:
     """Parse a ResourceRecordSet. Raises ValueError if its name is invalid."""
     key = RecordKey(parse_name(str(raw["Name"])), str(raw["Type"]))
-    if not raw.keys() <= _SIMPLE_ROUTING_FIELDS:
+    policy = SetPolicy.parse(raw)
+    if not raw.keys() <= (_SIMPLE_ROUTING_FIELDS if policy is None else _MEMBER_FIELDS):
         return Route53Record(key, None, raw)
     target = raw.get("AliasTarget")
     if target is not None:
-        return Route53Record(key, _parse_alias(target), raw)
+        return Route53Record(key, _parse_alias(target), raw, policy)
     values = [str(each["Value"]) for each in raw.get("ResourceRecords", ())]
     parsed = frozenset(parse_value(key.type, value) for value in values)
-    return Route53Record(key, RecordValues(int(raw.get("TTL", 0)), parsed, len(values)), raw)
+    return Route53Record(key, RecordValues(int(raw.get("TTL", 0)), parsed, len(values)), raw, policy)
 
 
 def build_record(key: RecordKey, ttl_s: int, values: Sequence[str]) -> Route53Record:
@@ -376,13 +389,15 @@ def txt_strings(record: Route53Record) -> set[tuple[bytes, ...]]:
 
 def fingerprint(record: Route53Record) -> str:
     """Hash the normalized key and content of a record set."""
-    match record.content:
+    match record.answer:
         case RecordValues(ttl_s, values):
             content = f"{ttl_s} {sorted(map(_stable_repr, values))!r}"
         case Alias() as alias:
             content = repr(alias)
         case None:
             content = repr(sorted(record.raw.items(), key=lambda each: str(each[0])))
+    if record.policy is not None:
+        content += f" {record.policy.kind} {record.policy.dump_member()!r}"
     return hashlib.sha256(f"{record.key!r} {content}".encode()).hexdigest()[:32]
 
 

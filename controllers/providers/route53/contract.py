@@ -41,11 +41,13 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
+from controllers.api.routing import ROUTING
 from controllers.api.zone_unit import UnitZone
 from controllers.core.providercontract.field import format_errors
 from controllers.providers.route53.codec import CODECS
 from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
+from controllers.providers.route53.routing import HOSTED_ZONE_ID_PATTERN, AliasTarget, PolicyKind, Route53Routing
 from controllers.providers.shared.api import (
     PLAIN_NAME_RULE,
     RECORD_DELETION_RULE,
@@ -57,7 +59,7 @@ from controllers.providers.shared.api import (
     RecordAdoption,
     RecordDeletionPolicy,
 )
-from controllers.providers.shared.health.contract import with_routing
+from controllers.providers.shared.health.contract import NO_ROUTING, with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
 from controllers.providers.shared.record_style import (
     AliasRequest,
@@ -205,11 +207,6 @@ def _validate_tags(tags: Mapping[str, str]) -> Iterator[FieldError]:
             )
 
 
-HOSTED_ZONE_ID_PATTERN: Final = "^Z[A-Z0-9]{1,31}$"
-DNS_NAME_PATTERN: Final = r"^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$"
-MAX_DNS_NAME_CHARS: Final = 1024
-
-
 class ZoneAdoption(Payload):
     """An existing hosted zone to adopt."""
 
@@ -232,33 +229,6 @@ class Route53ZoneProviderData(Model):
             pattern="^[A-Z0-9]{1,32}$",  # The IDs of emulators such as moto do not start with Z.
             description="ID of the Route 53 hosted zone that is managed for this Zone.",
         ),
-    ]
-
-
-class AliasTarget(Payload):
-    """The target of an alias record."""
-
-    dns_name: Annotated[
-        str,
-        Field(
-            pattern=DNS_NAME_PATTERN,
-            max_length=MAX_DNS_NAME_CHARS,
-            description="DNS name of the alias target, with a trailing dot.",
-        ),
-    ]
-    hosted_zone_id: Annotated[
-        str,
-        Field(
-            alias="hostedZoneID",
-            pattern=HOSTED_ZONE_ID_PATTERN,
-            description=(
-                "Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load balancer. "
-                "Use this Zone's hosted zone ID only if the target is a record in it."
-            ),
-        ),
-    ]
-    evaluate_target_health: Annotated[
-        bool, Field(description="Whether Route 53 answers with the alias only while its target is healthy.")
     ]
 
 
@@ -288,7 +258,9 @@ def parse_alias_target(payload: Mapping[str, Any] | None) -> AliasTarget | None:
     if not payload:
         return None
     try:
-        return Options.model_validate(payload, strict=True).alias
+        return Options.model_validate(
+            {name: each for name, each in payload.items() if name != ROUTING}, strict=True
+        ).alias
     except ValidationError as error:
         raise ValueError(_format_first_error(error, "options")) from error
 
@@ -493,9 +465,19 @@ RECORD_STYLE: Final = RecordStyle(build_alias)
 
 _DESCRIPTION: Final = "Public hosted zones and record sets in Amazon Route 53."
 _HAS_ALIAS: Final = "has(self.spec.options) && has(self.spec.options.alias)"
+_POLICIES: Final = ", ".join(f"has(self.spec.options.routing.{each})" for each in PolicyKind)
+_POLICY_COUNT: Final = f"[{_POLICIES}].filter(each, each).size()"
+_HAS_ALIAS_MEMBERS: Final = (
+    f"!({NO_ROUTING}) && {_POLICY_COUNT} > 0 && self.spec.type != 'CNAME' && !has(self.spec.a) && !has(self.spec.aaaa)"
+)
+_NO_VALUES: Final = f"({_HAS_ALIAS}) || ({_HAS_ALIAS_MEMBERS})"
 _NON_ALIAS_FIELDS: Final = ("ttl", *(each.field for each in CORE_TYPES))
 
 RECORD_SET_RULES: Final = (
+    ValidationRule(
+        rule=f"{NO_ROUTING} || {_POLICY_COUNT} <= 1",
+        message="spec.options.routing: a name and type can have one routing policy on Route 53.",
+    ),
     ValidationRule(
         rule=f"!({_HAS_ALIAS}) || self.spec.type == 'A' || self.spec.type == 'AAAA'",
         message="spec.options.alias requires type A or AAAA.",
@@ -541,12 +523,13 @@ def provider_manifest() -> dict[str, Any]:
                 disable_validations=tuple(
                     ValidationToggle(name=name, when=when)
                     for name, when in (
-                        ("require-ttl", _HAS_ALIAS),
-                        ("require-a-addresses", _HAS_ALIAS),
-                        ("require-aaaa-addresses", _HAS_ALIAS),
+                        ("require-ttl", _NO_VALUES),
+                        ("require-a-addresses", _NO_VALUES),
+                        ("require-aaaa-addresses", _NO_VALUES),
                     )
                 ),
-            )
+            ),
+            Route53Routing,
         ),
         zone_unit=ZoneUnitContract(atomic_replacement=True),
     )

@@ -95,6 +95,7 @@ class BatchErrorKind(Enum):
     CNAME_AT_APEX = auto()
     QUOTA_EXCEEDED = auto()  # such as record sets per hosted zone
     INVALID_VALUE = auto()
+    NO_HEALTH_CHECK = auto()
 
 
 class BatchRejectedError(RejectedError):
@@ -103,7 +104,7 @@ class BatchRejectedError(RejectedError):
     def __init__(self, kind: BatchErrorKind) -> None:
         super().__init__(_BATCH_MESSAGES[kind])
         self.kind = kind
-        if kind not in {BatchErrorKind.QUOTA_EXCEEDED, BatchErrorKind.INVALID_VALUE}:
+        if kind not in {BatchErrorKind.QUOTA_EXCEEDED, BatchErrorKind.INVALID_VALUE, BatchErrorKind.NO_HEALTH_CHECK}:
             self.reason = Reason.PROVIDER_CHANGE_DEFERRED if kind is BatchErrorKind.STALE else Reason.PROVIDER_CONFLICT
 
     @property
@@ -140,6 +141,7 @@ _BATCH_MESSAGES: Final = {
     BatchErrorKind.TYPE_CONFLICT: "The record set conflicts with another Route 53 record set with the same name.",
     BatchErrorKind.CNAME_AT_APEX: "Route 53 does not allow a CNAME at the zone apex.",
     BatchErrorKind.QUOTA_EXCEEDED: "A Route 53 quota, such as record sets per hosted zone, was exceeded.",
+    BatchErrorKind.NO_HEALTH_CHECK: "The AWS account has no health check with a healthCheckID of spec.options.routing.",
     BatchErrorKind.INVALID_VALUE: "Route 53 rejected the record set as invalid.",
 }
 _BATCH_ERROR_PATTERNS: Final = (
@@ -222,6 +224,8 @@ def _classify_response(response: Any) -> Route53Error:
         return ServiceUnavailableError("AWS throttled the request; retrying.", retry_after_s=wait_s)
     if code == INVALID_BATCH_CODE:
         return BatchRejectedError(_classify_batch_error(str(response["Error"].get("Message", ""))))
+    if code == "NoSuchHealthCheck":
+        return BatchRejectedError(BatchErrorKind.NO_HEALTH_CHECK)
     if code == "InvalidInput":
         return InvalidInputError(_REJECTED)
     if code in {"NoSuchHostedZone", "NoSuchChange"}:

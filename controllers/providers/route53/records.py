@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from controllers.api.routing import ROUTING, parse_routing
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.route53.codec import (
     MAX_BATCH,
@@ -23,6 +24,8 @@ from controllers.providers.route53.codec import (
     value_to_member,
 )
 from controllers.providers.route53.contract import parse_alias_target
+from controllers.providers.route53.record_group import build_group, find_group_conflict
+from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.shared.api import AdoptionMatch, parse_adoption
 from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item
 from controllers.providers.shared.lifecycle.protocol import Codec
@@ -31,13 +34,13 @@ from ownership.policy import Members
 from zonemodel.name import Fqdn, OwnerName, owner_fqdn, validate_name_length
 from zonemodel.records import RecordType, body_field, present_body_fields
 
-HAS_ROUTING_POLICY: Final = (
-    "The existing record sets with this name and type have a routing policy, which dns-api does not manage."
+UNSUPPORTED_POLICY: Final = (
+    "The existing record sets have a routing policy or traffic policy that dns-api does not manage."
 )
 
 
 class Route53Records(Codec):
-    """`Item.desired` is a Route53Record, and `Change.request` is a tuple of ApiChange."""
+    """`Item.desired` is a Route53Record, or a tuple of them for a routing policy. `Change.request` has ApiChanges."""
 
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
         name = owner_fqdn(OwnerName(source.name), domain)
@@ -50,18 +53,23 @@ class Route53Records(Codec):
         return Item(source, name, record, adoption)
 
     def diff(self, item: Item, records: Sequence[Route53Record]) -> Change | None:
-        create = ApiChange(ChangeAction.CREATE, item.desired)
-        if not records:
-            return Change(item, (create,), create.size, created=(fingerprint(item.desired),))
-        (existing,) = records
-        if _is_equal(item, existing):
+        desired = desired_sets(item)
+        # An UPSERT can change the values, weight and health check of a record set, but not its kind of policy. Replacing
+        # a member whose role or location changes also lets two members swap them.
+        wanted = {_upsert_key(each) for each in desired}
+        kept = {record.id: record for record in records if _upsert_key(record) in wanted}
+        deleted = [record for record in records if record.id not in kept]
+        created = [each for each in desired if each.id not in kept]
+
+        request = [ApiChange(ChangeAction.DELETE, record) for record in deleted]
+        for each in desired:
+            if each.id in kept and not _is_equal(item, each, kept[each.id]):
+                request += _update(kept[each.id], each)
+        request += [ApiChange(ChangeAction.CREATE, each) for each in created]
+        if not request:
             return None
-        upsert = ApiChange(ChangeAction.UPSERT, item.desired)
-        if upsert.size.fits(MAX_BATCH):
-            return Change(item, (upsert,), upsert.size)
-        # An UPSERT counts twice, so deleting and creating can fit if the old record set is smaller.
-        delete = ApiChange(ChangeAction.DELETE, existing)
-        return Change(item, (delete, create), delete.size + create.size)
+        size = sum((each.size for each in request), BatchSize())
+        return Change(item, tuple(request), size, tuple(map(fingerprint, created)), tuple(each.id for each in deleted))
 
     def delete(self, item: Item, records: Sequence[Route53Record]) -> Change:
         # A DELETE must match the existing record set exactly, even if it has drifted.
@@ -81,7 +89,7 @@ class Route53Records(Codec):
         return [octets for octets, _ in txt_values(record)]
 
     def members(self, record: Route53Record, candidates: Iterable[Member]) -> Members:
-        match record.content:
+        match record.answer:
             case Alias(dns_name):
                 return {Member(MemberType.CNAME, dns_name).identity}
             case RecordValues(_, values):
@@ -89,36 +97,71 @@ class Route53Records(Codec):
         return {None}
 
     def desired_members(self, item: Item) -> Iterable[Member]:
-        return [member for member in self.members(item.desired, ()) if member is not None]
+        members = {member for each in desired_sets(item) for member in self.members(each, ())}
+        return [member for member in members if member is not None]
 
     def unmanageable(self, record: Route53Record) -> str | None:
-        return HAS_ROUTING_POLICY if record.routing_id is not None else None
+        return UNSUPPORTED_POLICY if record.routing_id is not None and record.policy is None else None
+
+    def is_peer(self, item: Item, record: Route53Record) -> bool:
+        return record.policy is not None and all(each.id != record.id for each in desired_sets(item))
+
+    def peer_conflict(self, item: Item, peers: Sequence[Route53Record], *, is_joining: bool) -> str | None:
+        return find_group_conflict(desired_sets(item), peers, is_joining=is_joining)
 
     def keeps_targets(self, item: Item, records: Sequence[Route53Record]) -> bool:
-        match item.desired.content, records[0].content:
-            case Alias(new), Alias(old):
-                return new.removeprefix("dualstack.") == old.removeprefix("dualstack.")
-            case RecordValues(values=new_values), RecordValues(values=old_values):
-                return old_values <= new_values
+        desired = {each.id: each for each in desired_sets(item)}
+        return all(record.id in desired and _keeps_targets(desired[record.id], record) for record in records)
+
+
+def desired_sets(item: Item) -> tuple[Route53Record, ...]:
+    """Return the record sets that an item stands for. An invalid item has none."""
+    return (item.desired,) if isinstance(item.desired, Route53Record) else item.desired or ()
+
+
+def _upsert_key(record: Route53Record) -> object:
+    policy = record.policy
+    return record.id if policy is None else (record.id, policy.kind, policy.slot)
+
+
+def _update(existing: Route53Record, desired: Route53Record) -> list[ApiChange]:
+    upsert = ApiChange(ChangeAction.UPSERT, desired)
+    if upsert.size.fits(MAX_BATCH):
+        return [upsert]
+    # An UPSERT counts twice, so deleting and creating can fit if the old record set is smaller.
+    return [ApiChange(ChangeAction.DELETE, existing), ApiChange(ChangeAction.CREATE, desired)]
+
+
+def _keeps_targets(desired: Route53Record, existing: Route53Record) -> bool:
+    if desired.policy != existing.policy:  # Another weight or location would move traffic.
         return False
+    match desired.answer, existing.answer:
+        case Alias(new), Alias(old):
+            return new.removeprefix("dualstack.") == old.removeprefix("dualstack.")
+        case RecordValues(values=new_values), RecordValues(values=old_values):
+            return old_values <= new_values
+    return False
 
 
-def _is_equal(item: Item, existing: Route53Record) -> bool:
-    if existing != item.desired:
+def _is_equal(item: Item, desired: Route53Record, existing: Route53Record) -> bool:
+    if existing != desired:
         return False
     # Only `spec.rdata` says where TXT strings are split.
     if item.source.rdata and existing.type == RecordType.TXT:
-        return txt_strings(existing) == txt_strings(item.desired)
+        return txt_strings(existing) == txt_strings(desired)
     return True
 
 
-def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Record:
-    """Build the record set, or raise ValueError with the path of an invalid field."""
+def _to_record(source: UnitRecordSet, key: RecordKey, domain: Fqdn) -> Route53Record | tuple[Route53Record, ...]:
+    """Build the record set or the members of its routing policy, or raise ValueError with the path of an invalid field."""
     if name_error := validate_name_length(OwnerName(source.name), domain):
         raise ValueError(f"name: {name_error}")
     if source.type is RecordType.NS and (source.name == "@" or source.name.startswith("*")):
         raise ValueError(f'name: must name a child zone for type NS, got "{source.name}"')
     target = parse_alias_target(source.options)
+    routing = parse_routing(Route53Routing, (source.options or {}).get(ROUTING) or {})
+    if routing.members:
+        return build_group(source, key, routing, target)
     if target is None:
         return _to_value_record(source, key)
     if source.type not in {RecordType.A, RecordType.AAAA}:

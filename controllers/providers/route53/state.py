@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from controllers.api.routing import MAX_MEMBERS
 from controllers.providers.route53.codec import RecordKey, strip_id_prefix
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.state import (
@@ -62,8 +63,15 @@ class Route53Format(StateFormat):
         return [_load_record_set(item, stored.state) for item, stored in entries]
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
-        fields = {"hostedZoneID": state.zone_id, "name": item.name, "type": item.source.type.value}
-        if state.intent is not None:
+        fields: dict[str, Any] = {"hostedZoneID": state.zone_id, "name": item.name, "type": item.source.type.value}
+        simple_id = RecordKey(*item.name_and_type).id
+        if isinstance(item.desired, tuple) or any(each != simple_id for each in state.ids):
+            # The `intent` keeps an earlier version, which knows no routing policies, from claiming the name and type.
+            fields["intent"] = OWNS_NOTHING
+            fields["setIdentifiers"] = [each[len(simple_id) + 1 :] for each in state.ids]  # Empty for simple routing.
+            if state.intent is not None:
+                fields["setIntents"] = list(state.intent.fingerprints[-MAX_MEMBERS:])
+        elif state.intent is not None:
             # Route 53 has no requests that take effect late, so only the latest attempt can have succeeded.
             fields["intent"] = state.intent.fingerprints[-1]
         elif not state.ids:
@@ -81,6 +89,11 @@ def _load_record_set(item: Item, fields: ProviderFields) -> RecordSetState:
     if zone_id is None or (name, record_type) != item.name_and_type:
         return NO_RECORDS
     intent, change_id = _as_string(fields.get("intent")), _as_string(fields.get("change"))
+    if "setIdentifiers" in fields:
+        simple_id = RecordKey(*item.name_and_type).id
+        ids = tuple(f"{simple_id} {each}" if each else simple_id for each in _as_strings(fields["setIdentifiers"]))
+        intents = _as_strings(fields.get("setIntents"))
+        return RecordSetState(zone_id, ids, Intent(intents) if intents else None, change_id)
     if intent is None:
         return RecordSetState(zone_id, ids=(RecordKey(*item.name_and_type).id,), change_id=change_id)
     if intent == OWNS_NOTHING:
@@ -99,13 +112,17 @@ def _load_zone_change(change: Mapping[str, Any]) -> ZoneChange | None:
 def _load_change_ids(change: Mapping[str, Any]) -> tuple[str, ...]:
     change_ids = change.get("changeIDs")
     if isinstance(change_ids, list):
-        return tuple(each for each in change_ids if isinstance(each, str))
+        return _as_strings(change_ids)
     go_id = _as_string(change.get("id"))  # the Go implementation stores one
     return (strip_id_prefix(go_id),) if go_id is not None else ()
 
 
 def _as_mapping(value: object) -> Mapping[str, Any]:
     return value if isinstance(value, Mapping) else {}
+
+
+def _as_strings(value: object) -> tuple[str, ...]:
+    return tuple(each for each in value if isinstance(each, str)) if isinstance(value, list) else ()
 
 
 def _as_string(value: object) -> str | None:

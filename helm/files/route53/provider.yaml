@@ -107,6 +107,10 @@ spec:
                 pattern: ^[A-Z0-9]{1,32}$
     recordSet:
       validationRules:
+      - rule: '!has(self.spec.options) || !has(self.spec.options.routing) || [has(self.spec.options.routing.weighted), has(self.spec.options.routing.failover),
+          has(self.spec.options.routing.latency), has(self.spec.options.routing.geolocation), has(self.spec.options.routing.multivalue)].filter(each,
+          each).size() <= 1'
+        message: 'spec.options.routing: a name and type can have one routing policy on Route 53.'
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || self.spec.type == ''A'' || self.spec.type == ''AAAA'''
         message: spec.options.alias requires type A or AAAA.
       - rule: '!(has(self.spec.options) && has(self.spec.options.alias)) || !has(self.spec.ttl)'
@@ -188,7 +192,7 @@ spec:
                     description: Whether Route 53 answers with the alias only while its target is healthy.
               routing:
                 type: object
-                description: Health checks and failover.
+                description: Health checks by the manager, or one Route 53 routing policy.
                 properties:
                   healthCheck:
                     type: object
@@ -252,6 +256,354 @@ spec:
                       type: string
                       description: An address or a CNAME target.
                       maxLength: 253
+                  weighted:
+                    type: array
+                    description: Members of a weighted policy.
+                    minItems: 1
+                    maxItems: 100
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                    items:
+                      type: object
+                      description: An answer for a share of the queries. With a weight of 0, it is a standby for when all
+                        others are unhealthy.
+                      required:
+                      - id
+                      - weight
+                      properties:
+                        id:
+                          type: string
+                          description: Unique name of the member. On Route 53, it is the set identifier.
+                          minLength: 1
+                          maxLength: 128
+                          pattern: ^[ -~]+$
+                        value:
+                          type: string
+                          description: Address or CNAME target to answer with. Defaults to all values of the RecordSet.
+                          maxLength: 253
+                        values:
+                          type: array
+                          description: Addresses to answer with together, instead of value.
+                          minItems: 1
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: An address or a CNAME target.
+                            maxLength: 253
+                        weight:
+                          type: integer
+                          description: Share of the answers, relative to the sum of all weights.
+                          minimum: 0
+                          maximum: 255
+                        alias:
+                          type: object
+                          description: Alias target to answer with, instead of values.
+                          required:
+                          - dnsName
+                          - hostedZoneID
+                          - evaluateTargetHealth
+                          properties:
+                            dnsName:
+                              type: string
+                              description: DNS name of the alias target, with a trailing dot.
+                              maxLength: 1024
+                              pattern: ^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$
+                            hostedZoneID:
+                              type: string
+                              description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load
+                                balancer. Use this Zone's hosted zone ID only if the target is a record in it.
+                              pattern: ^Z[A-Z0-9]{1,31}$
+                            evaluateTargetHealth:
+                              type: boolean
+                              description: Whether Route 53 answers with the alias only while its target is healthy.
+                        healthCheckID:
+                          type: string
+                          description: ID of an existing Route 53 health check that decides whether the member is answered.
+                          pattern: ^[A-Za-z0-9-]{1,64}$
+                  failover:
+                    type: array
+                    description: Members of a failover policy.
+                    minItems: 1
+                    maxItems: 100
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                    items:
+                      type: object
+                      description: The primary answer, or the one that replaces it while it is unhealthy.
+                      required:
+                      - id
+                      - role
+                      properties:
+                        id:
+                          type: string
+                          description: Unique name of the member. On Route 53, it is the set identifier.
+                          minLength: 1
+                          maxLength: 128
+                          pattern: ^[ -~]+$
+                        value:
+                          type: string
+                          description: Address or CNAME target to answer with. Defaults to all values of the RecordSet.
+                          maxLength: 253
+                        values:
+                          type: array
+                          description: Addresses to answer with together, instead of value.
+                          minItems: 1
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: An address or a CNAME target.
+                            maxLength: 253
+                        alias:
+                          type: object
+                          description: Alias target to answer with, instead of values.
+                          required:
+                          - dnsName
+                          - hostedZoneID
+                          - evaluateTargetHealth
+                          properties:
+                            dnsName:
+                              type: string
+                              description: DNS name of the alias target, with a trailing dot.
+                              maxLength: 1024
+                              pattern: ^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$
+                            hostedZoneID:
+                              type: string
+                              description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load
+                                balancer. Use this Zone's hosted zone ID only if the target is a record in it.
+                              pattern: ^Z[A-Z0-9]{1,31}$
+                            evaluateTargetHealth:
+                              type: boolean
+                              description: Whether Route 53 answers with the alias only while its target is healthy.
+                        healthCheckID:
+                          type: string
+                          description: ID of an existing Route 53 health check that decides whether the member is answered.
+                          pattern: ^[A-Za-z0-9-]{1,64}$
+                        ttl:
+                          type: integer
+                          description: TTL in seconds. Defaults to spec.ttl.
+                          minimum: 1
+                          maximum: 2147483647
+                        role:
+                          type: string
+                          description: A Primary needs healthCheckID or an alias.
+                          enum:
+                          - Primary
+                          - Secondary
+                  latency:
+                    type: array
+                    description: Members of a latency policy.
+                    minItems: 1
+                    maxItems: 100
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                    items:
+                      type: object
+                      description: The answer for the clients that are closest to an AWS region.
+                      required:
+                      - id
+                      - region
+                      properties:
+                        id:
+                          type: string
+                          description: Unique name of the member. On Route 53, it is the set identifier.
+                          minLength: 1
+                          maxLength: 128
+                          pattern: ^[ -~]+$
+                        value:
+                          type: string
+                          description: Address or CNAME target to answer with. Defaults to all values of the RecordSet.
+                          maxLength: 253
+                        values:
+                          type: array
+                          description: Addresses to answer with together, instead of value.
+                          minItems: 1
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: An address or a CNAME target.
+                            maxLength: 253
+                        alias:
+                          type: object
+                          description: Alias target to answer with, instead of values.
+                          required:
+                          - dnsName
+                          - hostedZoneID
+                          - evaluateTargetHealth
+                          properties:
+                            dnsName:
+                              type: string
+                              description: DNS name of the alias target, with a trailing dot.
+                              maxLength: 1024
+                              pattern: ^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$
+                            hostedZoneID:
+                              type: string
+                              description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load
+                                balancer. Use this Zone's hosted zone ID only if the target is a record in it.
+                              pattern: ^Z[A-Z0-9]{1,31}$
+                            evaluateTargetHealth:
+                              type: boolean
+                              description: Whether Route 53 answers with the alias only while its target is healthy.
+                        healthCheckID:
+                          type: string
+                          description: ID of an existing Route 53 health check that decides whether the member is answered.
+                          pattern: ^[A-Za-z0-9-]{1,64}$
+                        ttl:
+                          type: integer
+                          description: TTL in seconds. Defaults to spec.ttl.
+                          minimum: 1
+                          maximum: 2147483647
+                        region:
+                          type: string
+                          description: AWS region, such as eu-central-1.
+                          pattern: ^[a-z0-9-]{1,64}$
+                  geolocation:
+                    type: array
+                    description: Members of a geolocation policy.
+                    minItems: 1
+                    maxItems: 100
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                    items:
+                      type: object
+                      description: The answer for the clients in a continent, a country or a subdivision.
+                      required:
+                      - id
+                      properties:
+                        id:
+                          type: string
+                          description: Unique name of the member. On Route 53, it is the set identifier.
+                          minLength: 1
+                          maxLength: 128
+                          pattern: ^[ -~]+$
+                        value:
+                          type: string
+                          description: Address or CNAME target to answer with. Defaults to all values of the RecordSet.
+                          maxLength: 253
+                        values:
+                          type: array
+                          description: Addresses to answer with together, instead of value.
+                          minItems: 1
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: An address or a CNAME target.
+                            maxLength: 253
+                        alias:
+                          type: object
+                          description: Alias target to answer with, instead of values.
+                          required:
+                          - dnsName
+                          - hostedZoneID
+                          - evaluateTargetHealth
+                          properties:
+                            dnsName:
+                              type: string
+                              description: DNS name of the alias target, with a trailing dot.
+                              maxLength: 1024
+                              pattern: ^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$
+                            hostedZoneID:
+                              type: string
+                              description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load
+                                balancer. Use this Zone's hosted zone ID only if the target is a record in it.
+                              pattern: ^Z[A-Z0-9]{1,31}$
+                            evaluateTargetHealth:
+                              type: boolean
+                              description: Whether Route 53 answers with the alias only while its target is healthy.
+                        healthCheckID:
+                          type: string
+                          description: ID of an existing Route 53 health check that decides whether the member is answered.
+                          pattern: ^[A-Za-z0-9-]{1,64}$
+                        ttl:
+                          type: integer
+                          description: TTL in seconds. Defaults to spec.ttl.
+                          minimum: 1
+                          maximum: 2147483647
+                        continent:
+                          type: string
+                          description: Continent code, instead of country.
+                          enum:
+                          - AF
+                          - AN
+                          - AS
+                          - EU
+                          - NA
+                          - OC
+                          - SA
+                        country:
+                          type: string
+                          description: ISO 3166-1 alpha-2 code, or * for all other locations.
+                          pattern: ^([A-Z]{2}|[*])$
+                        subdivision:
+                          type: string
+                          description: Code of a subdivision of the country, such as a US state.
+                          pattern: ^[A-Z0-9]{1,3}$
+                  multivalue:
+                    type: array
+                    description: Members of a multivalue answer policy.
+                    minItems: 1
+                    maxItems: 100
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                    items:
+                      type: object
+                      description: One value of an answer that has up to eight healthy ones.
+                      required:
+                      - id
+                      properties:
+                        id:
+                          type: string
+                          description: Unique name of the member. On Route 53, it is the set identifier.
+                          minLength: 1
+                          maxLength: 128
+                          pattern: ^[ -~]+$
+                        value:
+                          type: string
+                          description: Address or CNAME target to answer with. Defaults to all values of the RecordSet.
+                          maxLength: 253
+                        values:
+                          type: array
+                          description: Addresses to answer with together, instead of value.
+                          minItems: 1
+                          maxItems: 32
+                          x-kubernetes-list-type: atomic
+                          items:
+                            type: string
+                            description: An address or a CNAME target.
+                            maxLength: 253
+                        alias:
+                          type: object
+                          description: Alias target to answer with, instead of values.
+                          required:
+                          - dnsName
+                          - hostedZoneID
+                          - evaluateTargetHealth
+                          properties:
+                            dnsName:
+                              type: string
+                              description: DNS name of the alias target, with a trailing dot.
+                              maxLength: 1024
+                              pattern: ^(([A-Za-z0-9_*-]|\\[0-7]{3})[.]?)+$
+                            hostedZoneID:
+                              type: string
+                              description: Hosted zone ID of the alias target, such as the CanonicalHostedZoneId of a load
+                                balancer. Use this Zone's hosted zone ID only if the target is a record in it.
+                              pattern: ^Z[A-Z0-9]{1,31}$
+                            evaluateTargetHealth:
+                              type: boolean
+                              description: Whether Route 53 answers with the alias only while its target is healthy.
+                        healthCheckID:
+                          type: string
+                          description: ID of an existing Route 53 health check that decides whether the member is answered.
+                          pattern: ^[A-Za-z0-9-]{1,64}$
         adoption:
           openAPIV3Schema:
             type: object
@@ -307,10 +659,19 @@ spec:
                       description: Why the value is Unhealthy or NotChecked.
       disableValidations:
       - name: require-ttl
-        when: has(self.spec.options) && has(self.spec.options.alias)
+        when: (has(self.spec.options) && has(self.spec.options.alias)) || (!(!has(self.spec.options) || !has(self.spec.options.routing))
+          && [has(self.spec.options.routing.weighted), has(self.spec.options.routing.failover), has(self.spec.options.routing.latency),
+          has(self.spec.options.routing.geolocation), has(self.spec.options.routing.multivalue)].filter(each, each).size()
+          > 0 && self.spec.type != 'CNAME' && !has(self.spec.a) && !has(self.spec.aaaa))
       - name: require-a-addresses
-        when: has(self.spec.options) && has(self.spec.options.alias)
+        when: (has(self.spec.options) && has(self.spec.options.alias)) || (!(!has(self.spec.options) || !has(self.spec.options.routing))
+          && [has(self.spec.options.routing.weighted), has(self.spec.options.routing.failover), has(self.spec.options.routing.latency),
+          has(self.spec.options.routing.geolocation), has(self.spec.options.routing.multivalue)].filter(each, each).size()
+          > 0 && self.spec.type != 'CNAME' && !has(self.spec.a) && !has(self.spec.aaaa))
       - name: require-aaaa-addresses
-        when: has(self.spec.options) && has(self.spec.options.alias)
+        when: (has(self.spec.options) && has(self.spec.options.alias)) || (!(!has(self.spec.options) || !has(self.spec.options.routing))
+          && [has(self.spec.options.routing.weighted), has(self.spec.options.routing.failover), has(self.spec.options.routing.latency),
+          has(self.spec.options.routing.geolocation), has(self.spec.options.routing.multivalue)].filter(each, each).size()
+          > 0 && self.spec.type != 'CNAME' && !has(self.spec.a) && !has(self.spec.aaaa))
     zoneUnit:
       atomicReplacement: true

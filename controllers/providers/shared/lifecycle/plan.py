@@ -193,7 +193,8 @@ class Planner:
         # Records that the intent matched are now owned by ID, so it is needed only if more may follow.
         state = RecordSetState(self.zone.id, saved.ids, saved.intent if awaits_creation else None)
         plan = Plan(item, add_ids(state, (record.id for record in owned)), owned, awaits_creation=awaits_creation)
-        foreign = [record for record in listing.matching(item) if record.id not in plan.state.ids]
+        others = [record for record in listing.matching(item) if record.id not in plan.state.ids]
+        foreign = [record for record in others if not self.provider.codec.is_peer(item, record)]
 
         if item.name_and_type in listing.unverified_sets:
             # The missing records may be those of the intent, so it is still needed.
@@ -204,6 +205,8 @@ class Planner:
             return plan.block(NOT_ALLOWED)
         if item.error:
             return plan.block(invalid_item_result(item.error).programmed)
+        if conflict := self._peer_conflict(item, [*owned, *foreign], others):
+            return plan.block(condition_false(Reason.PROVIDER_CONFLICT, conflict))
         if foreign:
             return self._plan_conflict(plan, foreign, listing)
         return self._plan_records(plan, saved, listing, replaces_records=replaces_records)
@@ -220,6 +223,14 @@ class Planner:
             # A listing may have missed the records of an earlier attempt, so keep recognizing them.
             plan = replace(plan, state=replace(plan.state, intent=saved.intent))
         return plan if change is None else replace(plan, change=change)
+
+    def _peer_conflict(self, item: Item, own: Sequence[RemoteRecord], others: Sequence[RemoteRecord]) -> str | None:
+        """Return why other writers' members of a routing policy keep the item's `own` records from being changed."""
+        codec = self.provider.codec
+        peers = [record for record in others if codec.is_peer(item, record)]
+        if not peers or codec.diff(item, own) is None:
+            return None
+        return codec.peer_conflict(item, peers, is_joining=not own)
 
     def _plan_deletion(self, plan: Plan, foreign: Sequence[RemoteRecord], listing: Listing) -> Plan:
         item = plan.item
@@ -252,7 +263,7 @@ class Planner:
     def _plan_adoption(self, plan: Plan, adoption: Adoption, listing: Listing) -> Plan:
         """Adopt existing records if they are the complete record set and match the item."""
         item, codec = plan.item, self.provider.codec
-        existing = listing.matching(item)
+        existing = [record for record in listing.matching(item) if not codec.is_peer(item, record)]
         records = listing.with_ids(adoption.ids) if adoption.ids else existing
         record_ids = {record.id for record in records}
         if missing := sorted(set(adoption.ids) - record_ids):

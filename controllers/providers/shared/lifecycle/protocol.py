@@ -69,6 +69,17 @@ class Codec(Protocol):
         """Return why a record can never be adopted, such as a routing policy that a RecordSet cannot express."""
         return None
 
+    def is_peer(self, item: Item, record: Any) -> bool:
+        """Return whether a record with the item's name and type is a separate member of a routing policy.
+
+        A peer that the RecordSet does not own belongs to another writer. It is neither adopted nor a conflict by itself.
+        """
+        return False
+
+    def peer_conflict(self, item: Item, peers: Sequence[Any], *, is_joining: bool) -> str | None:
+        """Return why a valid item cannot be written beside these peers. `is_joining` means that it has no records yet."""
+        return None
+
     def keeps_targets(self, item: Item, records: Sequence[Any]) -> bool:
         """Return whether updating `records` to the item redirects no traffic. Used with `Adoption.may_update`."""
         return False
