@@ -17,6 +17,7 @@ from cli.api.installation import installed_name
 from cli.flags import OutputFormat, OutputFormatOption, print_data, with_option_groups
 from cli.progress import ProgressCallback, ignore_progress
 from cli.record.access import Reader
+from cli.record.routing import members_of, possible_answers, routing_of
 from cli.record.store import get_zone
 from cli.table import TableWriter
 from cli.zone.arguments import ZONE_HELP
@@ -173,9 +174,10 @@ def compare(
     probe_round: ProbeRound, claims: Sequence[RecordSet], desired: Sequence[DesiredRecordSet]
 ) -> Iterator[ComparisonRow]:
     """Yield a row for each record set and server."""
-    for claim, each in zip(claims, desired, strict=True):
+    for claim, declared in zip(claims, desired, strict=True):
         question = build_question(claim.spec.name, claim.spec.type.code, Fqdn(probe_round.zone), probe_round.label)
         for server, received in probe_round.answers_for(question):
+            each = _expect_routed(claim, declared, received)
             answer = each.comparable(received)
             yield ComparisonRow(
                 server,
@@ -183,6 +185,19 @@ def compare(
                 compare_records(each, [(server, answer)], require_all=True).programmed,
                 replace(answer, values=strip_final_dots(each.type, answer.values)),
             )
+
+
+def _expect_routed(claim: RecordSet, declared: DesiredRecordSet, received: Answer) -> DesiredRecordSet:
+    """Return what to expect of a RecordSet with routing: the received values if its health and members allow them."""
+    if not (claim.spec.options or {}).get("routing"):
+        return declared
+    try:
+        allowed = possible_answers(claim.spec.dump(), claim.status.provider.data if claim.status.provider else None)
+    except ValueError:
+        return declared
+    if strip_final_dots(declared.type, received.values) in allowed:
+        return replace(declared, values=received.values)
+    return replace(declared, values=allowed[0])
 
 
 def strip_final_dots(record_type: RecordType, values: frozenset[str]) -> frozenset[str]:
@@ -303,6 +318,11 @@ async def verify_zone(
     claims = [claim for claim in all_claims if has_body(claim)]
     skip_reason = "the provider derives its records from spec.options, so the expected values are unknown"
     warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not has_body(claim)]
+    warnings += (
+        f"RecordSet {claim.key} has a Route 53 routing policy, so answers from aliases and other writers' members differ"
+        for claim in claims
+        if zone.spec.provider.name != HOSTED and members_of(routing_of(claim.spec.dump()))
+    )
     desired = [desired_record_set(claim, zone.spec.domain_name) for claim in claims]
     plan = await build_probe_plan(client, zone, claims, request)
     limiter = KeyedRateLimiter(RateLimitPolicy(query_rate_per_s(zone.spec.provider.name, plan)))

@@ -14,6 +14,7 @@ import typer
 from cli.api.connection import CommandError, format_api_error, parse_causes
 from cli.console.cluster import zone_path
 from cli.console.pages import PAGE_SIZE, paginate, search_records
+from cli.console.routing import read_routing_form, routing_form
 from cli.console.server import Page, Redirect, Request
 from cli.console.wording import in_console_terms
 from cli.plan.report import PlanReport
@@ -32,6 +33,7 @@ from cli.record.occlusion import ZoneAfterChanges
 from cli.record.rejection import rephrase
 from cli.record.retention import find_retention_warnings
 from cli.record.reverse import reverse_zones
+from cli.record.routing import RoutingEdit
 from cli.record.store import Record, record_namespace, relative_name
 from cli.record.values import (
     ALIAS,
@@ -235,6 +237,7 @@ def _record_form(request: Request, old: Record | None) -> dict[str, str]:
             "ttl": str(old.ttl or ""),
             "values": old.alias or "\n".join(old.values),
             "comment": single_line(old.comment),
+            **routing_form(old.manifest["spec"]),
         }
     return form
 
@@ -253,12 +256,15 @@ class _RecordFields(NamedTuple):
     values: list[str]
     ttl: int | None
     comment: str | None
+    routing: RoutingEdit
 
 
 def _build_changes(editor: ZoneEditor, fields: _RecordFields, old: Record | None) -> list[Change]:
-    name, kind, values, ttl, comment = fields
+    name, kind, values, ttl, comment, routing = fields
     if kind is not None:
-        changes = (editor.set if old else editor.add)(name, kind, values, ttl)
+        changes = (editor.set if old else editor.add)(name, kind, values, ttl, routing)
+    elif routing.health_check or routing.weights:
+        raise InputError("routing", "health checks and weights need values, not an alias")
     elif old:
         changes = editor.set_alias(name, alias_target(values), ttl, [old.type])
     else:
@@ -279,7 +285,7 @@ def _parse_record_form(form: Mapping[str, str], zone: Manifest, errors: dict[str
         kind = None if is_alias(form["type"]) else parse_type(form["type"])
         for value in values:
             parse_value(kind or RecordType.CNAME, value, zone["spec"]["domainName"])
-    return None if errors else _RecordFields(name, kind, values, ttl, form.get("comment"))
+    return None if errors else _RecordFields(name, kind, values, ttl, form.get("comment"), read_routing_form(form))
 
 
 async def edit_selection(request: Request) -> Page | Redirect:

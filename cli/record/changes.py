@@ -17,6 +17,7 @@ from cli.progress import ProgressCallback, counted, ignore_progress
 from cli.record.access import Reader, is_partial
 from cli.record.glue import Glue
 from cli.record.rejection import explain_rejection
+from cli.record.routing import NO_EDIT, RoutingEdit, edit_routing
 from cli.record.store import Record, is_included, require_writable, summarize_status
 from cli.record.values import InputError, parse_value
 from cli.zone.builder import build_record_set
@@ -26,6 +27,7 @@ from controllers.api.group import RECORD_SETS
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.meta import ProviderRef
 from controllers.api.record_set import parse_record_set
+from controllers.api.routing import ROUTING
 from controllers.api.zone_history import DELETED_BY_ANNOTATION
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
@@ -139,15 +141,29 @@ class ZoneEditor:
     def find(self, name: str, kind: RecordType) -> Record | None:
         return next((each for each in self._by_name.get(name, ()) if each.type is kind), None)
 
-    def add(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
+    def add(
+        self,
+        name: OwnerName,
+        kind: RecordType,
+        values: Sequence[str],
+        ttl: int | None = None,
+        routing: RoutingEdit = NO_EDIT,
+    ) -> list[Change]:
         """Add values and keep the existing ones."""
         old = self.find_served(name, kind)
-        changes = self.set(name, kind, [*values, *(old.values if old else ())], ttl)
+        changes = self.set(name, kind, [*values, *(old.values if old else ())], ttl, routing)
         if replaced := next((each.old for each in changes if each.old and (not each.new or each.old.alias)), None):
             raise InputError("type", f"{replaced} exists and excludes this record; replace it with `record set`")
         return changes
 
-    def set(self, name: OwnerName, kind: RecordType, values: Sequence[str], ttl: int | None = None) -> list[Change]:
+    def set(
+        self,
+        name: OwnerName,
+        kind: RecordType,
+        values: Sequence[str],
+        ttl: int | None = None,
+        routing: RoutingEdit = NO_EDIT,
+    ) -> list[Change]:
         """Replace all values. A CNAME also replaces the addresses at its name, and an address replaces a CNAME."""
         require_writable(self._zone)
         self._refuse_setting(name, kind)
@@ -169,6 +185,9 @@ class ZoneEditor:
             ttl = old.ttl  # None keeps an automatic TTL.
         else:
             ttl = _inherited_ttl([self.find_served(name, kind), *replaced])
+        options.pop(ROUTING, None)
+        if edited := edit_routing(kind, old.manifest["spec"] if old else None, body, routing):
+            options[ROUTING] = edited
         change = self.put(name, kind, {"ttl": ttl, **body, "options": options or None})
         if replaced and not old:  # The comment usually describes the name rather than the type.
             change = change.with_comment(replaced[0].comment)

@@ -32,6 +32,7 @@ from cli.record.changes import (
 from cli.record.glue import read_glue
 from cli.record.occlusion import ZoneAfterChanges
 from cli.record.retention import find_retention_warnings
+from cli.record.routing import NO_EDIT, RoutingEdit
 from cli.record.store import (
     Record,
     get_zone,
@@ -236,19 +237,45 @@ def register(app: typer.Typer) -> None:
     app.add_typer(commands)
 
 
+@dataclass(frozen=True, slots=True)
+class RoutingFlags:
+    health_check: Annotated[
+        str | None,
+        typer.Option(
+            metavar="URL|off", help="Check each value, such as http://:8080/healthz or 'tcp://:25 interval=5'."
+        ),
+    ] = None
+    backup: Annotated[
+        list[str] | None, typer.Option(metavar="VALUE|off", help="Answer while all values are unhealthy. Repeatable.")
+    ] = None
+    weight: Annotated[
+        list[str] | None,
+        typer.Option(metavar="[ID=]VALUE=WEIGHT|off", help="Share of the answers, 0 to 255. Repeatable."),
+    ] = None
+    routing: Annotated[
+        str | None,
+        typer.Option(metavar="YAML|off", help="Replace spec.options.routing, such as with a Route 53 policy."),
+    ] = None
+
+    @property
+    def edit(self) -> RoutingEdit:
+        return RoutingEdit(self.health_check, self.backup or None, self.weight or None, self.routing)
+
+
 def add_command(
     record: RecordArguments,
     values: Annotated[list[str], VALUES_ARGUMENT],
     *,
     ttl: TtlOption = None,
     comment: CommentOption = None,
+    routes: RoutingFlags,
     flags: WriteFlags,
 ) -> None:
     """Add a record and keep the existing ones.
 
     Example: `dns-api record add nas.home.example A 192.0.2.5`
     """
-    _edit(record, _Edit("add", values, ttl, comment), flags)
+    _edit(record, _Edit("add", values, ttl, comment, routes.edit), flags)
 
 
 def set_command(
@@ -257,15 +284,16 @@ def set_command(
     *,
     ttl: TtlOption = None,
     comment: CommentOption = None,
+    routes: RoutingFlags,
     flags: WriteFlags,
 ) -> None:
-    """Replace the values, TTL or comment of a name and type.
+    """Replace the values, TTL, comment or routing of a name and type.
 
     A CNAME also replaces the name's addresses, and an address replaces its CNAME. The name keeps resolving meanwhile.
 
     The type ALIAS makes a name, even the apex, answer with the addresses of another one.
     """
-    _edit(record, _Edit("set", values or [], ttl, comment), flags)
+    _edit(record, _Edit("set", values or [], ttl, comment, routes.edit), flags)
 
 
 def delete_command(
@@ -283,9 +311,14 @@ class _Edit:
     args: Sequence[str]
     ttl: str | None = None
     comment: str | None = None
+    routing: RoutingEdit = NO_EDIT
 
     def build(self, editor: ZoneEditor, name: OwnerName, kind: str) -> list[Change]:
         ttl_s = None if self.ttl is None else parse_ttl(self.ttl.removeprefix("\0"))
+        if is_alias(kind) and self.routing:
+            raise InputError(
+                "type", "health checks and weights need values; for aliases with routing, write a manifest"
+            )
         if is_alias(kind):
             return self._with_comment(self._build_alias(editor, name, ttl_s))
         return self._with_comment(self._build_records(editor, name, parse_type(kind), ttl_s))
@@ -295,17 +328,17 @@ class _Edit:
 
     @property
     def _keeps_values(self) -> bool:
-        return not self.args and (self.ttl is not None or self.comment is not None)
+        return not self.args and (self.ttl is not None or self.comment is not None or bool(self.routing))
 
     def _build_records(self, editor: ZoneEditor, name: OwnerName, kind: RecordType, ttl_s: int | None) -> list[Change]:
         values = group_values(kind, self.args)
         if self.verb == "delete":
             return editor.delete(name, kind, values)
         if self._keeps_values and (old := editor.find_served(name, kind)):
-            if old.alias:
+            if old.alias and not self.routing:
                 return editor.set_alias(name, f"{old.alias.removesuffix('.')}.", ttl_s, [kind])
             values = list(old.values)
-        return (editor.add if self.verb == "add" else editor.set)(name, kind, values, ttl_s)
+        return (editor.add if self.verb == "add" else editor.set)(name, kind, values, ttl_s, self.routing)
 
     def _build_alias(self, editor: ZoneEditor, name: OwnerName, ttl_s: int | None) -> list[Change]:
         if self.verb == "delete":
@@ -473,7 +506,10 @@ def _record_rows(
         if isinstance(record, ApexRecord):
             manager, values = record.manager, record.values
         else:
-            manager, values = record.owner.name if record.owner else "-", record.values or (f"alias {record.alias}",)
+            manager, values = (
+                record.owner.name if record.owner else "-",
+                (*record.answer_lines, *record.routing_lines, *record.health_lines),
+            )
             if record.comment:
                 values = (f"{values[0]}  ; {escape_line(record.comment)}", *values[1:])
         _, zone = ObjectKey.parse(record.zone) if isinstance(record, ApexRecord) else zone_ref_key(record.manifest)

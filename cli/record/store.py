@@ -13,6 +13,7 @@ from cli.api.connection import CommandError
 from cli.output import escape_line
 from cli.record.access import Reader, is_partial
 from cli.record.reverse import classless_name
+from cli.record.routing import format_health, format_routing
 from cli.record.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.endpoint import (
@@ -187,8 +188,21 @@ class Record:
     def format_lines(self) -> list[str]:
         """Return one line per record, in the style of a zone file."""
         return [
-            f"{self.fqdn} {self.ttl or '-'} {self.type} {value}" for value in self.values or [f"alias {self.alias}"]
+            f"{self.fqdn} {self.ttl or '-'} {self.type} {value}" for value in (*self.answer_lines, *self.routing_lines)
         ]
+
+    @property
+    def answer_lines(self) -> tuple[str, ...]:
+        """The values or the alias. A routing policy whose members are all aliases has neither."""
+        return self.values or (() if self.routing_lines and not self.alias else (f"alias {self.alias}",))
+
+    @cached_property
+    def routing_lines(self) -> tuple[str, ...]:
+        return tuple(format_routing(self.manifest["spec"]))
+
+    @property
+    def health_lines(self) -> tuple[str, ...]:
+        return tuple(format_health(self.manifest))
 
 
 async def list_records(

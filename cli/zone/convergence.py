@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from cli.api.connection import CommandError
 from cli.record.changes import Change, ZoneEditor, options_for_numeric_ttl, options_without_alias
 from cli.record.glue import Glue
+from cli.record.routing import members_of, routing_of
 from cli.record.store import Record
 from cli.zone.importer import ZoneImport
 from controllers.providers.hosted.parameters import ZoneHeader
@@ -89,6 +90,8 @@ def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> t
     holder = editor.find(new.name, new.type)
     if holder and not editor.is_own(holder):
         return SkipReason.UNMANAGED, _describe_holder(holder)
+    if holder and members_of(routing_of(holder.manifest["spec"])) and not routing_of(new.manifest["spec"]):
+        return SkipReason.CONFLICT, f"{holder} has a routing policy that the source lacks; change it with `record set`"
     for other in editor.excluded_by(new.name, new.type):
         if not editor.is_own(other):
             return SkipReason.CONFLICT, _describe_holder(other)

@@ -74,6 +74,10 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
             skipped.append(reason)
         elif _belongs_to_zone(manifest, zone):
             (aliases if _alias_target(manifest) else members).append(manifest)
+    # The values of a RecordSet with routing are exported, but the file must not pass for a complete copy.
+    skipped += (
+        f"{_label(each)}: a zone file cannot express its routing" for each in (*members, *aliases) if _is_routed(each)
+    )
     record_sets = _record_sets(members, domain)
     comments = {
         (to_wire(owner_fqdn(OwnerName(parsed.name), domain)), parsed.type.code): (_comment(manifest),)
@@ -117,6 +121,10 @@ def _format_aliases(aliases: Sequence[Manifest]) -> Iterator[str]:
     for (line, comment), kinds in sorted(types.items()):
         # Like other tools, we read a plain ALIAS as both A and AAAA.
         yield with_comment(f"{line} type={kinds[0]}" if len(kinds) == 1 else line, comment)
+
+
+def _is_routed(manifest: Manifest) -> bool:
+    return Field("", manifest).at("spec.options.routing").present
 
 
 def _alias_target(manifest: Manifest) -> str:
@@ -242,6 +250,9 @@ def _skip_reason(manifest: Manifest, zone: Manifest, options: ExportOptions) -> 
         return f"{_label(manifest)}: belongs to the Zone {_text(manifest, 'spec.zoneRef.name')}"
     if _text(manifest, "metadata.deletionTimestamp"):
         return f"{_label(manifest)}: is being deleted"
+    has_values = any(Field("", manifest).child("spec").child(each).present for each in ("a", "aaaa", "cname"))
+    if _is_routed(manifest) and not has_values and not _alias_target(manifest):
+        return f"{_label(manifest)}: a zone file cannot express its routing between aliases"
     if (target := _alias_target(manifest)) and not options.aliases:
         return f"{_label(manifest)}: a standard zone file cannot express its alias to {target}"
     for each in Field("", manifest).at("status.conditions").items():

@@ -14,6 +14,7 @@ import yaml
 
 from cli.providers import find_registration
 from cli.record.occlusion import OcclusionIndex
+from cli.record.routing import routing_of
 from cli.zone.builder import (
     Apex,
     ImportTarget,
@@ -42,6 +43,7 @@ from controllers.providers.shared.record_style import (
 from controllers.providers.shared.source_zone import (
     ADDRESS_TYPES,
     Alias,
+    RoutedSet,
     SetKey,
     SkippedRecordSet,
     SkipReason,
@@ -178,6 +180,7 @@ class _Importer:
                 "signatures are not imported; use `dns-api dnssec import`, or remove the parent's DS records before you switch"
             )
         converted = [*map(self._convert_rrset, rrsets), *map(self._convert_alias, source.aliases)]
+        converted += map(self._convert_routed, source.routed)
         importable = self._drop_conflicts([each for each in converted if each], self._zone_manifests[-1])
         imported = importable[:limit]
         for each in imported:
@@ -245,6 +248,9 @@ class _Importer:
         )
         return self._admit(RRset(alias.owner, alias.type.code, 0, ()), kind, fields, source_type)
 
+    def _convert_routed(self, routed: RoutedSet) -> Manifest | None:
+        return self._admit(RRset(routed.owner, routed.type.code, 0, ()), routed.type, routed.spec_fields, routed.type)
+
     def _copy_target(self, alias: Alias) -> Manifest | None:
         """Replace an alias of a type other than A and AAAA with the records that it stands for."""
         owner = self._source.relative(alias.owner)
@@ -272,6 +278,8 @@ class _Importer:
             self._skip(owner, kind, SkipReason.UNMANAGED, "the name is reserved for ownership records")
         elif errors := validate_record_set(manifest, None, self._contract, self._domain):
             reason = _skip_reason(errors[0], owner, kind) if rrset.rdatas else SkipReason.ALIAS
+            if routing_of(fields):
+                reason = SkipReason.ROUTING
             self._skip(owner, kind, reason, str(errors[0]))
         else:
             return manifest

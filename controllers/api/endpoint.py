@@ -17,6 +17,7 @@ from pydantic import BeforeValidator, Field
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
+from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.zone_sources import SourceKind
 from kube.objects import ResourceRef
 from zonemodel.model import Model
@@ -142,6 +143,81 @@ class ProviderProperty(Model):
     value: Annotated[str, Field(max_length=512, description="Value, which is sent unchanged.")]
 
 
+class RoutingSet(Model):
+    """Targets that form one member of a routing policy, like an endpoint with a set identifier in external-dns."""
+
+    id: Annotated[str | None, Field(max_length=MAX_ID_CHARS, description="Set identifier.")] = None
+    weight: Annotated[int | None, Field(ge=0, le=MAX_WEIGHT, description="Weight, for weighted routing.")] = None
+    role: Annotated[str | None, Field(max_length=16, description="Primary or Secondary, for Route 53 failover.")] = None
+    region: Annotated[str | None, Field(max_length=64, description="AWS region, for latency routing.")] = None
+    continent: Annotated[str | None, Field(max_length=2, description="Continent code, for geolocation routing.")] = None
+    country: Annotated[str | None, Field(max_length=2, description="Country code, for geolocation routing.")] = None
+    subdivision: Annotated[str | None, Field(max_length=3, description="Subdivision code of the country.")] = None
+    multivalue: Annotated[bool | None, Field(description="Whether to use multivalue answer routing.")] = None
+    health_check_id: Annotated[
+        str | None, Field(alias="healthCheckID", max_length=64, description="ID of a Route 53 health check.")
+    ] = None
+    targets: Annotated[
+        tuple[EndpointTarget, ...] | None,
+        Field(
+            max_length=MAX_TARGETS,
+            description="Targets of the set. Defaults to all targets of the hostname, which must include its addresses.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
+    ttl: Ttl = None
+    alias: Annotated[bool | None, Field(description="Replaces options.alias for this set.")] = None
+    evaluate_target_health: Annotated[
+        bool | None, Field(description="Replaces options.evaluateTargetHealth for this set.")
+    ] = None
+
+    @property
+    def policies(self) -> list[str]:
+        """The routing policies that the fields select, by their names in a RecordSet's `options.routing`."""
+        selected = {
+            "weighted": self.weight is not None,
+            "failover": self.role,
+            "latency": self.region,
+            "geolocation": self.continent or self.country or self.subdivision,
+            "multivalue": self.multivalue,
+        }
+        return [name for name, is_selected in selected.items() if is_selected]
+
+    def member_fields(self) -> dict[str, Any]:
+        """Return the fields that a member of a RecordSet's `options.routing` has too, apart from its answer."""
+        own = ("multivalue", "targets", "ttl", "alias", "evaluateTargetHealth")
+        return {name: value for name, value in self.dump().items() if name not in own}
+
+
+class EndpointRouting(Model):
+    """The health check and routing policy of a hostname."""
+
+    health_checks: Annotated[
+        tuple[Annotated[str, Field(max_length=1024)], ...] | None,
+        Field(
+            max_length=2,
+            description="Health check, such as http://:8080/healthz. Two mean that the hostname's sources disagree.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
+    backup: Annotated[
+        tuple[EndpointTarget, ...] | None,
+        Field(
+            max_length=MAX_CHECKED_VALUES,
+            description="Targets for when all others are unhealthy.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
+    sets: Annotated[
+        tuple[RoutingSet, ...] | None,
+        Field(
+            max_length=MAX_MEMBERS + 1,
+            description="Members of the routing policy. More than 100 are an error.",
+            json_schema_extra=_ATOMIC,
+        ),
+    ] = None
+
+
 class EndpointOptions(Model):
     """Settings of the records for a hostname's targets. A provider uses those that apply to it."""
 
@@ -155,6 +231,25 @@ class EndpointOptions(Model):
         tuple[ProviderProperty, ...] | None,
         Field(max_length=MAX_PROPERTIES, description="Properties for the webhook provider.", json_schema_extra=_ATOMIC),
     ] = None
+    routing: Annotated[
+        EndpointRouting | None, Field(description="Health check and routing policy. A provider without them fails.")
+    ] = None
+
+    def for_targets(self, targets: tuple[EndpointTarget, ...]) -> EndpointOptions:
+        """Return options whose routing sets keep these targets and settings when they are merged with others."""
+        if self.routing is None or not self.routing.sets:
+            return self
+        own = {
+            "targets": targets,
+            "ttl": self.ttl,
+            "alias": self.alias,
+            "evaluate_target_health": self.evaluate_target_health,
+        }
+        sets = tuple(
+            each.model_copy(update={name: value for name, value in own.items() if getattr(each, name) is None})
+            for each in self.routing.sets
+        )
+        return self.model_copy(update={"routing": self.routing.model_copy(update={"sets": sets})})
 
 
 NO_OPTIONS: Final = EndpointOptions()
@@ -165,12 +260,31 @@ def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
     unique = set(options)
     if len(unique) <= 1:
         return next(iter(unique), NO_OPTIONS)
-    merged = dict(sorted(item for each in unique for item in each.dump().items() if item[0] != "providerSpecific"))
+    nested = ("providerSpecific", "routing")
+    merged = dict(sorted(item for each in unique for item in each.dump().items() if item[0] not in nested))
     # Properties can depend on each other, so one source's are used as a whole.
     lists = [each.provider_specific for each in unique if each.provider_specific]
     merged["providerSpecific"] = max(lists, key=lambda found: [(each.name, each.value) for each in found], default=None)
     ttl_s = min((each.ttl for each in unique if each.ttl is not None), default=None)
-    return EndpointOptions.model_validate({**merged, "ttl": ttl_s})
+    return EndpointOptions.model_validate({**merged, "ttl": ttl_s, "routing": _merge_routing(unique)})
+
+
+def _merge_routing(options: Iterable[EndpointOptions]) -> EndpointRouting | None:
+    """Combine routing settings. Disagreements stay in the result, so that the conversion reports them."""
+    routings = [each.routing or EndpointRouting() for each in options]
+    checks = sorted({check for each in routings for check in each.health_checks or ()})
+    backup = sorted({target for each in routings for target in each.backup or ()}, key=lambda each: each.value)
+    sets = {member for each in routings for member in each.sets or ()}
+    if sets and not all(each.sets for each in routings):
+        sets.add(RoutingSet())  # It stands for the sources without a set identifier.
+    if not checks and not backup and not sets:
+        return None
+    ordered = sorted(sets, key=lambda each: (each.id or "", each.model_dump_json()))
+    return EndpointRouting(
+        health_checks=tuple(checks[:2]) or None,
+        backup=tuple(backup[:MAX_CHECKED_VALUES]) or None,
+        sets=tuple(ordered[: MAX_MEMBERS + 1]) or None,
+    )
 
 
 class EndpointRecords(Model):
@@ -501,10 +615,18 @@ ConvertFunc = Callable[[ConversionInput], tuple[Fragment, ...] | Unconvertible]
 
 @dataclass(frozen=True, slots=True)
 class EndpointConversion:
-    """The endpoint conversion of one provider version."""
+    """The endpoint conversion of one provider version.
+
+    Attributes:
+        convert: It can ignore `options.routing`, which the conversion API applies around it.
+        routing_policies: The policies of `options.routing` that the provider has. None if it lacks health checks too.
+        has_native_routing: Whether members can have an alias and the ID of the provider's own health check.
+    """
 
     provider: ProviderRef
     convert: ConvertFunc
+    routing_policies: tuple[str, ...] | None = ()
+    has_native_routing: bool = False
 
     @property
     def resource(self) -> ResourceRef:

@@ -12,6 +12,7 @@ import dns.name
 from cli.record.values import parse_name
 from cli.zone.builder import ZoneImportError
 from cli.zone.formats.documents import is_null, is_true, load_yaml
+from cli.zone.formats.octodns_routing import add_routed
 from controllers.providers.cloudflare import importer as cloudflare
 from controllers.providers.shared.source_zone import (
     ADDRESS_TYPES,
@@ -53,7 +54,7 @@ _OLD_DS_FIELDS: Final = {
     "algorithm": "digest_type",
     "public_key": "digest",
 }
-_KNOWN_SETTINGS: Final = frozenset({"cloudflare", "ignored", "lenient"})
+_KNOWN_SETTINGS: Final = frozenset({"cloudflare", "healthcheck", "ignored", "lenient"})
 _TARGET_FILTERS: Final = frozenset({"included", "excluded"})
 
 
@@ -146,8 +147,6 @@ def _is_published(source: SourceZone, entry: Entry, targets: Collection[str] | N
     settings, subject = dict(entry.data.get("octodns", {})), f"{entry.name or '@'} {entry.type}"
     if is_true(settings.get("ignored")):
         raise SkipError(SkipReason.UNMANAGED, "octodns.ignored")
-    if "dynamic" in entry.data or "geo" in entry.data:
-        raise SkipError(SkipReason.ROUTING, "dynamic and geo records are not imported")
     if targets:
         receivers = set(targets).intersection(settings.get("included") or targets)
         receivers.difference_update(settings.get("excluded") or ())
@@ -167,7 +166,9 @@ def _add_entry(source: SourceZone, entry: Entry, kind: str) -> None:
         (value,) = [each for each in entry.values if each["type"] == kind]
         _add_route53_alias(source, owner, entry.ttl_s, value)
         return
-    if entry.type == "ALIAS":
+    if "dynamic" in entry.data or "geo" in entry.data:
+        add_routed(source, owner, entry.ttl_s, entry.data, entry.values)
+    elif entry.type == "ALIAS":
         (target,) = entry.values
         source.add_alias(owner, entry.ttl_s, dns.name.from_text(target), [RecordType(kind)])
     else:

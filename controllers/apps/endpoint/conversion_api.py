@@ -26,6 +26,7 @@ from controllers.api.endpoint import (
     Unconvertible,
 )
 from controllers.api.schema import structural_schema
+from controllers.apps.endpoint.routing import convert_endpoint
 from kube.client import Client
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
@@ -143,7 +144,7 @@ class ConversionApi:
     def handle(self, request: Mapping[str, Any]) -> dict[str, Any]:
         """Run the conversion and return the object with its status set. Raises InvalidConversionRequestError."""
         spec = self._parse(request)
-        outcome = self.conversion.convert(spec.input)
+        outcome = convert_endpoint(self.conversion, spec.input)
         if isinstance(outcome, Unconvertible):
             result = ConversionResult(
                 status=ConversionStatus.FAILURE, reason=outcome.reason, message=outcome.message[:2048]

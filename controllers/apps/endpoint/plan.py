@@ -40,6 +40,7 @@ from controllers.api.endpoint import (
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.replacement import involves_cname
+from controllers.api.routing import ROUTING
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.conversion_client import EndpointConversionResult, EndpointFailure
 from controllers.apps.endpoint.inputs import (
@@ -208,6 +209,9 @@ def plan_hostname(
     hostname, zone = request.spec.hostname, request.zone
     if isinstance(converted, EndpointFailure):
         return HostnamePlan(hostname, zone, failure=converted)
+    if request.spec.options.routing is not None and not all(ROUTING in (each.options or {}) for each in converted):
+        message = f"Provider {zone.spec.provider.name} ignores health checks and routing policies. Remove them from the source."
+        return _failed_plan(hostname, zone, EndpointReason.CONVERSION_FAILED, message)
     if any(target.value == hostname for target in request.spec.targets or ()):
         message = "The hostname is its own target, so it could not be resolved. Change the hostname or the target."
         return _failed_plan(hostname, zone, EndpointReason.INVALID_HOSTNAME, message)

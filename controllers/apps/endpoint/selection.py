@@ -293,10 +293,14 @@ def merge_sources(specs: Sequence[HostnameSpec]) -> HostnameSpec:
     if len(specs) == 1:
         return specs[0]
     with_targets = [each for each in specs if each.targets]
+    options = merge_options(each.options.for_targets(each.targets or ()) for each in with_targets)
+    groups = [each.targets or () for each in with_targets]
+    has_sets = options.routing is not None and bool(options.routing.sets)
     return HostnameSpec(
         hostname=specs[0].hostname,
-        targets=_merge_targets([each.targets or () for each in with_targets]),
-        options=merge_options(each.options for each in with_targets),
+        # Each set is an answer of its own, so their hostnames do not compete.
+        targets=tuple(dict.fromkeys(chain(*groups)))[:MAX_TARGETS] if has_sets else _merge_targets(groups),
+        options=options,
         records=tuple(chain.from_iterable(each.records for each in specs)),
     )
 

@@ -24,13 +24,19 @@ from controllers.apps.source.plan import (
     Published,
     SourceWarning,
 )
+from controllers.apps.source.routing import OWN_ANNOTATIONS, ROUTING_FIELDS, take_routing
 from kube.objects import ObjectReference
 from zonemodel.records import MAX_TTL_S
 
 HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostnames"
 PREFIXES: Final = ("external-dns.kubernetes.io/", "external-dns.alpha.kubernetes.io/")
 CONTROLLER_NAME: Final = "dns-controller"
-OPTION_NAMES: Final = frozenset({"alias", "aws-evaluate-target-health", "evaluate-target-health", "cloudflare-proxied"})
+OPTION_NAMES: Final = ROUTING_FIELDS.keys() | {
+    "alias",
+    "aws-evaluate-target-health",
+    "evaluate-target-health",
+    "cloudflare-proxied",
+}
 COMMON_NAMES: Final = OPTION_NAMES | {"hostname", "ttl", "controller"}
 _HARMLESS_NAMES: Final = frozenset({"ttl", "record-type", "cloudflare-record-comment", "cloudflare-tags", "azure-tags"})
 """Ignoring one of these cannot change where traffic goes."""
@@ -140,12 +146,14 @@ _FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     "aws-evaluate-target-health": ("evaluate_target_health", _parse_bool),
     "evaluate-target-health": ("evaluate_target_health", _parse_bool),
     "cloudflare-proxied": ("proxied", _parse_bool),
+    **ROUTING_FIELDS,
 }
 
 
 def parse_annotations(annotations: Mapping[str, str], supported: Container[str]) -> Annotations:
     """Parse an object's annotations. `supported` holds the names, without prefix, that apply to its kind."""
-    found = parse_settings(((key, text) for key, text in annotations.items() if key.startswith(PREFIXES)), supported)
+    settings = ((key, text) for key, text in annotations.items() if key.startswith(PREFIXES) or key in OWN_ANNOTATIONS)
+    found = parse_settings(settings, supported)
     if found.options.alias is False:  # For external-dns, only a DNSEndpoint can opt out of an alias.
         found = replace(found, options=found.options.model_copy(update={"alias": None}))
     if HOSTNAMES_ANNOTATION in annotations and "hostname" in supported:
@@ -179,6 +187,10 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
                 blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
     options = {name: values.pop(name) for name in EndpointOptions.model_fields if name in values}
     options["provider_specific"] = tuple(properties[name] for name in sorted(properties)) or None
+    try:
+        options["routing"] = take_routing(values)
+    except ValueError as error:
+        blockers.append(f"{error}. {_UNCHANGED_NOTICE}")
     return Annotations(**values, options=EndpointOptions(**options), ignored=tuple(ignored), blockers=tuple(blockers))
 
 

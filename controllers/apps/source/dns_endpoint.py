@@ -91,7 +91,7 @@ def _is_too_large(items: Sequence[Mapping[str, Any]]) -> bool:
 
 def _parse_entry(item: Mapping[str, Any]) -> Entry:
     pairs = [(each.get("name", ""), each.get("value", "")) for each in item.get("providerSpecific") or ()]
-    fields = {"ttl": item.get("recordTTL"), "setIdentifier": item.get("setIdentifier")}
+    fields = {"ttl": item.get("recordTTL"), "set-identifier": item.get("setIdentifier")}
     pairs += [(name, str(value)) for name, value in fields.items() if value]
     settings = parse_settings(pairs, OPTION_NAMES | {"ttl"})
     return Entry(item.get("recordType", ""), tuple(map(str, item.get("targets") or ())), settings)
@@ -129,14 +129,25 @@ def _plan_hostname(entries: Sequence[Entry]) -> DesiredHostname:
         if kind in CONVERTED_TYPES:
             _validate_targets(entry)
             converted.append(entry)
+        elif entry.settings.options.routing is not None:
+            raise ValueError(f"routing and health checks require recordType A, AAAA or CNAME, got {entry.type}")
         else:
             rdata = tuple(map(_quote_text, entry.targets)) if kind is RecordType.TXT else entry.targets
             records.append(EndpointRecords(type=kind, ttl=entry.settings.options.ttl, rdata=rdata))
             records[-1].body()  # Report invalid data on the DNSEndpoint.
     targets = classify_targets(target for each in converted for target in each.targets)
-    return DesiredHostname(
-        targets, merge_options(each.settings.options for each in converted), tuple(records), keep_s=0
+    options = merge_options(
+        each.settings.options.for_targets(classify_targets(each.targets).valid) for each in converted
     )
+    if options.routing is not None and options.routing.sets and targets.valid:
+        targets = _representative_targets(targets)
+    return DesiredHostname(targets, options, tuple(records), keep_s=0)
+
+
+def _representative_targets(targets: Targets) -> Targets:
+    """Return valid targets for a hostname whose sets have their own: all addresses, or else one of the hostnames."""
+    addresses = tuple(each for each in targets.valid if each.type is TargetType.IP_ADDRESS)
+    return Targets(addresses or targets.valid[:1])
 
 
 def _validate_targets(entry: Entry) -> None:

@@ -33,7 +33,7 @@ from zonemodel.records import ALL_TYPES, CORE_TYPES
 
 convert_endpoint: Final = partial(convert_to_standard_records, apex_alias=False)
 
-ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
+ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint, routing_policies=None)
 
 
 _DESCRIPTION: Final = "Monitors externally managed zones with DNS queries and reports missing or incorrect records."

@@ -82,7 +82,7 @@ def convert_endpoint(endpoint: ConversionInput) -> tuple[Fragment, ...] | Unconv
     return tuple(Fragment(type=each, name=APEX, ttl=ttl_s, options=options) for each in (RecordType.A, RecordType.AAAA))
 
 
-ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint)
+ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint, routing_policies=("weighted",))
 
 
 def build_alias(request: AliasRequest) -> dict[str, Any]:

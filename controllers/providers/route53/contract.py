@@ -429,7 +429,9 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
     return tuple(Fragment(type=each, name=request.name, options=alias) for each in (RecordType.A, RecordType.AAAA))
 
 
-ENDPOINT: Final = EndpointConversion(ProviderBinding.for_provider(PROVIDER_NAME).provider, convert_endpoint)
+ENDPOINT: Final = EndpointConversion(
+    ProviderBinding.for_provider(PROVIDER_NAME).provider, convert_endpoint, tuple(PolicyKind), has_native_routing=True
+)
 
 
 def build_alias(request: AliasRequest) -> dict[str, Any]:

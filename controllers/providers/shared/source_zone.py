@@ -73,6 +73,23 @@ class Alias:
     settings: Mapping[str, Any] = field(default_factory=dict)
 
 
+@dataclass(frozen=True, slots=True)
+class RoutedSet:
+    """An A, AAAA or CNAME record set with `options.routing`. `values` are empty if all of its members are aliases."""
+
+    owner: WireName
+    type: RecordType
+    ttl_s: int | None
+    values: tuple[str, ...]
+    routing: Mapping[str, Any]
+
+    @property
+    def spec_fields(self) -> dict[str, Any]:
+        values = list(dict.fromkeys(self.values))
+        body = {self.type.field: self.type.model.build_body(values).dump()} if values else {}
+        return {"ttl": self.ttl_s, **body, "options": {"routing": dict(self.routing)}}
+
+
 @dataclass(slots=True)
 class SourceZone:
     """The contents of a source, which may lack SOA and NS records.
@@ -97,6 +114,7 @@ class SourceZone:
     provider_fields: dict[SetKey, dict[str, Any]] = field(default_factory=dict)
     losses: dict[SetKey, str] = field(default_factory=dict)
     view: str = ""
+    routed: list[RoutedSet] = field(default_factory=list)
 
     @classmethod
     def for_domain(cls, domain: str, provider: str | None = None, zone_id: str | None = None) -> SourceZone:

@@ -224,7 +224,6 @@ DIFFERENT: dict[str, tuple[Manifest, set[str]]] = {
         ),
         {"A 300 192.0.2.50"},
     ),
-    "Routing policies": (service("weighted", "192.0.2.51", set_identifier="one", aws_weight="10"), set()),
     "Other unsupported annotations": (service("access", spec={"type": "NodePort"}, access="private"), set()),
     "One name on several kinds": (ingress("controlled", "192.0.2.52"), {"A 300 192.0.2.14 192.0.2.52"}),
     "Several hostname targets": (service("two-balancers", ALB, NLB), set()),

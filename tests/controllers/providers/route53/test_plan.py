@@ -172,7 +172,7 @@ def test_record_set_replaced_by_routing_policy_is_not_modified() -> None:
     assert is_conflict(plan_one(desired(), OWNED, *routed))
     for found in (routed, routed[:1]):
         gone = plan_one(desired(deletionRequested=True), OWNED, *found)
-        assert is_retained(gone), "the replacement is unowned"
+        assert gone.is_deleted, "the replacement is unowned"
     checked = parse_record({**observed().raw, "HealthCheckId": "h"})
     assert actions(plan_one(desired(), OWNED, checked)) == [ChangeAction.UPSERT], "an added health check is drift"
 
