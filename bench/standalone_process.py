@@ -6,7 +6,7 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -37,12 +37,12 @@ class StandaloneProcess:
 
 
 @contextmanager
-def run_standalone(*manifests: Path) -> Iterator[StandaloneProcess]:
+def run_standalone(*manifests: Path, options: Sequence[str] = ()) -> Iterator[StandaloneProcess]:
     """Run `dns-api up` on free ports with a temporary data directory."""
     with tempfile.TemporaryDirectory(prefix="dns-api-bench-") as name:
         directory = Path(name)
         command = [sys.executable, "-m", "cli.main", "up", "--data-dir", str(directory / "data")]
-        command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0"]
+        command += ["--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", *options]
         for path in manifests:
             command += ["-f", str(path)]
         process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
