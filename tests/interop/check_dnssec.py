@@ -15,7 +15,7 @@ import tempfile
 import threading
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -63,7 +63,7 @@ def run(*command: str | Path) -> str:
 class Network:
     """A root server, a secondary and two validating resolvers, each of which can reach only one of the zones' servers."""
 
-    def __init__(self, folder: Path, stack: ExitStack, product: Product, harness: Harness) -> None:
+    def __init__(self, folder: Path, stack: ExitStack, product: Product, harness: Harness, unbound: str = "") -> None:
         self.folder, self.product, self.harness, self._stack = folder, product, harness, stack
         self.results: Counter[str] = Counter()
         self._running, self._done = threading.Lock(), threading.Event()
@@ -88,7 +88,7 @@ class Network:
                 f'server:\n interface: {resolver.host}\n username: ""\n chroot: ""\n pidfile: ""\n use-syslog: no\n'
                 f" access-control: 0.0.0.0/0 allow\n root-hints: {self.hints}\n trust-anchor-file: {self.anchor}\n"
                 f" do-not-query-address: {hidden.host}\n do-ip6: no\n harden-algo-downgrade: yes\n val-log-level: 2\n"
-                " log-servfail: yes\n val-sig-skew-min: 1\n val-sig-skew-max: 1\n val-max-restart: 0\n",
+                f" log-servfail: yes\n val-sig-skew-min: 1\n val-sig-skew-max: 1\n val-max-restart: 0\n{unbound}",
             )
 
     def _knot(self, server: DnsClient, zones: str) -> None:
@@ -250,19 +250,25 @@ def set_ds(*records: str) -> None:
     assert ROOT_SERVER.send(update, tcp=True).rcode() == dns.rcode.NOERROR
 
 
-@pytest.fixture
-async def network() -> AsyncIterator[Network]:
+@asynccontextmanager
+async def run_network(*options: str, unbound: str = "") -> AsyncIterator[Network]:
     for server in (ROOT_SERVER, OURS, SECONDARY, VIA_OURS, VIA_SECONDARY):
         run("ip", "address", "replace", server.host, "dev", "lo")
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        product = Product(Path(folder))
+        product = Product(Path(folder), options=options)
         product.dns = OURS
         stack.callback(product.stop)
         product.start()
         async with connect(product.kubeconfig) as client:
-            yield (started := Network(Path(folder), stack, product, Harness(client, OURS, "default", DOMAIN)))
+            yield (started := Network(Path(folder), stack, product, Harness(client, OURS, "default", DOMAIN), unbound))
         assert product.logged_errors() == "", product.log.read_text()
         assert started.results.keys() <= {"secure", "insecure"}
+
+
+@pytest.fixture
+async def network() -> AsyncIterator[Network]:
+    async with run_network() as started:
+        yield started
 
 
 class TestOutsideNamespace:

@@ -31,6 +31,7 @@ from tests.interop.external_dns.workloads import (
     DIFFERENT,
     DOMAIN,
     NAMESPACES,
+    ROUTED,
     SAME,
     hosts,
     own_host,
@@ -44,6 +45,7 @@ from tools.process import ROOT
 
 GUIDE = (ROOT / "docs/guides/migrate-from-external-dns.md").read_text()
 SOURCES = ("service", "ingress", "gateway-httproute", "gateway-grpcroute", "gateway-tlsroute", "crd")
+ROUTING_FIELDS = ("SetIdentifier", "Weight", "Failover", "Region", "GeoLocation", "MultiValueAnswer", "HealthCheckId")
 TIMEOUT_S = 120
 
 Records = dict[str, set[str]]
@@ -129,6 +131,7 @@ class Cluster:
                     data = " ".join(
                         [str(each["TTL"]), *sorted(value["Value"].rstrip(".") for value in each["ResourceRecords"])]
                     )
+                data += "".join(f" {field}={each[field]}" for field in ROUTING_FIELDS if field in each)
                 if each["Type"] not in {"SOA", "NS"} and ("heritage=external-dns" in data) == registry:
                     found.setdefault(each["Name"].rstrip(".").replace("\\052", "*"), set()).add(
                         f"{each['Type']} {data}"
@@ -228,7 +231,7 @@ def test_same_objects_produce_the_same_records(cluster: Cluster) -> None:
     }
     zone["spec"] |= {"domainName": DOMAIN, "zoneClassRef": {"name": "route53"}, "allowedRecordSets": [grant]}
     try:
-        cluster.apply(*examples, zone)
+        cluster.apply(*examples, *ROUTED, zone)
         expected = cluster.records(cluster.run_external_dns())
         assert len(expected) > 60
         for case, (example, ours) in DIFFERENT.items():
@@ -238,8 +241,20 @@ def test_same_objects_produce_the_same_records(cluster: Cluster) -> None:
             expected |= {name: ours} if ours else {}
         wait_until_equal(lambda: cluster.records(zone_id), expected)
         cluster.wait_until_managed(expected)
+        check_removal_keeps_another_cluster(cluster, zone_id)
     finally:
-        cluster.send([zone, *examples], "delete")
+        cluster.send([zone, *examples, *ROUTED], "delete", "--ignore-not-found")
+
+
+def check_removal_keeps_another_cluster(cluster: Cluster, zone_id: str) -> None:
+    name = hosts("weighted")
+    theirs: Any = {"Name": name, "Type": "A", "TTL": 300, "SetIdentifier": "other", "Weight": 7}
+    theirs["ResourceRecords"] = [{"Value": "192.0.2.69"}]
+    cluster.aws.change_resource_record_sets(
+        HostedZoneId=zone_id, ChangeBatch={"Changes": [{"Action": "CREATE", "ResourceRecordSet": theirs}]}
+    )
+    cluster.send(ROUTED, "delete")
+    wait_until_equal(lambda: cluster.records(zone_id).get(name), {"A 300 192.0.2.69 SetIdentifier=other Weight=7"})
 
 
 def test_guide_migrates_without_removing_a_name(cluster: Cluster, history: dict[str, list[set[str]]]) -> None:

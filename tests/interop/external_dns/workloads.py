@@ -198,6 +198,27 @@ SAME = [
     endpoint("static-cname", "CNAME", ALB, providerSpecific=[{"name": "alias", "value": "false"}]),
 ]
 
+ROUTED = [
+    service("stable", "192.0.2.60", hostname=hosts("weighted"), set_identifier="stable", aws_weight="80"),
+    service("canary", "192.0.2.61", hostname=hosts("weighted"), set_identifier="canary", aws_weight="20"),
+    service("drained", "192.0.2.62", set_identifier="drained", aws_weight="0", ttl="60"),
+    ingress("weighted-alias", ALB, set_identifier="eu", aws_weight="1"),
+    service("first", ALB, hostname=hosts("failover"), set_identifier="first", aws_failover="PRIMARY"),
+    service("second", NLB, hostname=hosts("failover"), set_identifier="second", aws_failover="SECONDARY"),
+    service("latency", "lb.example.org", set_identifier="frankfurt", aws_region="eu-central-1"),
+    service("continent", "192.0.2.63", set_identifier="europe", aws_geolocation_continent_code="EU"),
+    service(
+        "state",
+        "192.0.2.64",
+        set_identifier="texas",
+        aws_geolocation_country_code="US",
+        aws_geolocation_subdivision_code="TX",
+    ),
+    endpoint(
+        "static-weight", "A", "192.0.2.65", setIdentifier="one", providerSpecific=[{"name": "aws/weight", "value": "5"}]
+    ),
+]
+
 CHANGED = [
     service("v4", "192.0.2.101"),
     service("alb", NLB),
