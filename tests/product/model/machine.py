@@ -233,6 +233,20 @@ class Operations(ActionMachine):
         expected = self._expect(lambda: self.zone.delete_values(writer, key, frozenset(named or values)))
         self._edit("delete", namespace, key, named, expected, preview=preview)
 
+    @action(1, when=lambda self: self._routable(), pick=picks)
+    def add_and_remove_routing(self, pick: int) -> None:
+        """A single member and a health check that is not allowed to run both leave the answer unchanged."""
+        key = (keys := self._routable())[pick % len(keys)]
+        rrset, writer = self.zone.entries[key]
+        command = ("record", "set", key.fqdn, key.type, *sorted(rrset.values), f"--ttl={rrset.ttl}", "--timeout=60s")
+        for routing in ("{weighted: [{id: all, weight: 1}], healthCheck: {protocol: HTTP}}", "off"):
+            self.up.ok(*command, "--routing", routing, namespace=writer.namespace)
+            checks.assert_served(self.up, self.zone)
+            self._check_signatures_and_serial()
+
+    def _routable(self) -> list[Key]:
+        return sorted(key for key in self.zone.only(Via.HAND).entries if key.type in ("A", "AAAA"))
+
     def _edit(
         self, verb: str, namespace: str, key: Key, args: list[str], expected: Zone | None, *, preview: bool
     ) -> None:

@@ -122,6 +122,14 @@ def test_updates_adopt_records_and_keep_their_case() -> None:
         steps.check_everything()
 
 
+def test_routing_in_a_signed_zone() -> None:
+    with closing(Script()) as steps:
+        steps.create_zone({HOME: ADDRESS})
+        steps.toggle_signing()
+        steps.add_and_remove_routing(pick=1)
+        steps.check_everything()
+
+
 def test_plan_rejects_a_cname_at_a_name_server() -> None:
     with closing(Script(tolerated=frozenset(Fault))) as steps:
         steps.create_zone({HOME: ADDRESS})
