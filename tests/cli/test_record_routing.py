@@ -99,7 +99,7 @@ def test_route_53_policies_are_imported_where_they_work(tmp_path: Path, provider
         route53_set("near", "a", ONE, GeoProximityLocation={"AWSRegion": "us-east-1"}),
     ]
     found = import_files(tmp_path, {"zone.json": {"ResourceRecordSets": sets}}, "--origin=t.example", provider=provider)
-    routing = {each.name: each.manifest["spec"]["options"]["routing"] for each in found.records}
+    routing = {str(each.name): each.manifest["spec"]["options"]["routing"] for each in found.records}
     assert routing.keys() == names
     assert found.report.count(" A: unsupported routing policy") == 3 - len(names)
     if "app" in names:
@@ -123,7 +123,7 @@ www:
 geo: {{type: A, value: {ONE}, geo: {{EU: [{TWO}], NA-US-CA: [{BACKUP}]}}}}
 """
     found = import_files(tmp_path, {"t.example.yaml": text}, provider="route53")
-    routing = {each.name: each.manifest["spec"]["options"]["routing"] for each in found.records}
+    routing = {str(each.name): each.manifest["spec"]["options"]["routing"] for each in found.records}
     assert routing["www"] == {
         "weighted": [{"id": ONE, "value": ONE, "weight": 4}, {"id": TWO, "value": TWO, "weight": 1}],
         "backup": [BACKUP],

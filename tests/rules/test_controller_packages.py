@@ -48,4 +48,5 @@ def test_route53_and_cloudflare_use_the_same_file_names() -> None:
         {path.relative_to(PROVIDERS / name) for path in (PROVIDERS / name).rglob("*.py")}
         for name in ("route53", "cloudflare")
     )
-    assert route53 == cloudflare
+    routing_policies = {Path("routing.py"), Path("record_group.py")}
+    assert route53 - routing_policies == cloudflare

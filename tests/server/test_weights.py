@@ -9,6 +9,7 @@ from typing import Any
 
 import dns.dnssec
 import dns.message
+import dns.name
 import dns.rdatatype
 import pytest
 
@@ -122,7 +123,7 @@ async def test_every_variant_validates_after_edits_and_renewal(server: Server, a
         signed = signer.update(entries, now_s)
         assert ZoneSigner(HEADER, signer.config, signer.rrsets()).update(entries, now_s) == signed
         await server.load(signed)
-        keys = {ORIGIN: server.replies("", "DNSKEY", 1)[0][0].answer[0]}
+        keys: dict[dns.name.Name, Any] = {ORIGIN: server.replies("", "DNSKEY", 1)[0][0].answer[0]}
         replies = server.replies("a.apps", "A", 200, dnssec=True)
         assert len(replies) == 3
         for reply, _ in replies:

@@ -5,6 +5,7 @@ The rules are those of "ResourceRecordSet" and "GeoLocation" in the Route 53 API
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -61,9 +62,9 @@ class SetMember(Member):
         ),
     ] = None
 
+    @abstractmethod
     def policy_fields(self) -> dict[str, Any]:
         """Return the fields of the ResourceRecordSet that define its routing policy."""
-        raise NotImplementedError
 
 
 class MemberWithTtl(SetMember):

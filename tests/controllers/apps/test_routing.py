@@ -32,12 +32,12 @@ ONE, TWO, ELB = "192.0.2.1", "192.0.2.2", "lb.eu-central-1.elb.amazonaws.com"
 OWN = {"check": HEALTH_CHECK_ANNOTATION, "backup": BACKUP_ANNOTATION}
 
 
-def annotations(**settings: str) -> dict[str, str]:
+def prefixed(**settings: str) -> dict[str, str]:
     return {OWN.get(name) or PREFIXES[1] + name.replace("_", "-"): text for name, text in settings.items()}
 
 
 def source(*targets: str, **settings: str) -> HostnameSpec:
-    parsed = parse_annotations(annotations(**settings), COMMON_NAMES)
+    parsed = parse_annotations(prefixed(**settings), COMMON_NAMES)
     assert not parsed.blockers
     return HostnameSpec(hostname="www.z.test", targets=classify_targets(targets).valid, options=parsed.options)
 
@@ -159,4 +159,4 @@ def test_unsupported_combinations_name_the_provider(
     ],
 )
 def test_incomplete_annotations_freeze_the_records(settings: dict[str, str]) -> None:
-    assert parse_annotations(annotations(**settings), COMMON_NAMES).blockers
+    assert parse_annotations(prefixed(**settings), COMMON_NAMES).blockers

@@ -131,7 +131,7 @@ class Cluster:
                     data = " ".join(
                         [str(each["TTL"]), *sorted(value["Value"].rstrip(".") for value in each["ResourceRecords"])]
                     )
-                data += "".join(f" {field}={each[field]}" for field in ROUTING_FIELDS if field in each)
+                data += "".join(f" {field}={value}" for field, value in sorted(each.items()) if field in ROUTING_FIELDS)
                 if each["Type"] not in {"SOA", "NS"} and ("heritage=external-dns" in data) == registry:
                     found.setdefault(each["Name"].rstrip(".").replace("\\052", "*"), set()).add(
                         f"{each['Type']} {data}"
