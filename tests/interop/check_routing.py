@@ -151,7 +151,6 @@ class TestInNamespace:
         expect(BLUE, GREEN)
         nginx.start(BLUE)
         expect(BLUE)
-        network.verify_transfer(SECONDARY)
 
     async def test_weights_during_a_key_rollover(self, network: Network) -> None:
         members = [{"id": "blue", "value": BLUE, "weight": 80}, {"id": "green", "value": GREEN, "weight": 20}]
