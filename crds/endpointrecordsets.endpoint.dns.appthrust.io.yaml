@@ -118,6 +118,97 @@ spec:
                               value:
                                 type: string
                                 description: Value, which is sent unchanged.
+                        routing:
+                          type: object
+                          description: Health check and routing policy. A provider without them fails.
+                          properties:
+                            healthChecks:
+                              type: array
+                              description: Health check, such as http://:8080/healthz. Two mean that the hostname's sources
+                                disagree.
+                              maxItems: 2
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: string
+                            backup:
+                              type: array
+                              description: Targets for when all others are unhealthy.
+                              maxItems: 32
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: An IP address or hostname that the endpoint resolves to.
+                                properties:
+                                  type:
+                                    type: string
+                                    description: 'Type of the target: Hostname or IPAddress.'
+                                  value:
+                                    type: string
+                                    description: IP address in canonical form, or a lowercase hostname without a trailing
+                                      dot.
+                            sets:
+                              type: array
+                              description: Members of the routing policy. More than 100 are an error.
+                              maxItems: 101
+                              x-kubernetes-list-type: atomic
+                              items:
+                                type: object
+                                description: Targets that form one member of a routing policy, like an endpoint with a set
+                                  identifier in external-dns.
+                                properties:
+                                  id:
+                                    type: string
+                                    description: Set identifier.
+                                  weight:
+                                    type: integer
+                                    description: Weight, for weighted routing.
+                                  role:
+                                    type: string
+                                    description: Primary or Secondary, for Route 53 failover.
+                                  region:
+                                    type: string
+                                    description: AWS region, for latency routing.
+                                  continent:
+                                    type: string
+                                    description: Continent code, for geolocation routing.
+                                  country:
+                                    type: string
+                                    description: Country code, for geolocation routing.
+                                  subdivision:
+                                    type: string
+                                    description: Subdivision code of the country.
+                                  multivalue:
+                                    type: boolean
+                                    description: Whether to use multivalue answer routing.
+                                  healthCheckID:
+                                    type: string
+                                    description: ID of a Route 53 health check.
+                                  targets:
+                                    type: array
+                                    description: Targets of the set. Defaults to all targets of the hostname, which must include
+                                      its addresses.
+                                    maxItems: 100
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      type: object
+                                      description: An IP address or hostname that the endpoint resolves to.
+                                      properties:
+                                        type:
+                                          type: string
+                                          description: 'Type of the target: Hostname or IPAddress.'
+                                        value:
+                                          type: string
+                                          description: IP address in canonical form, or a lowercase hostname without a trailing
+                                            dot.
+                                  ttl:
+                                    type: integer
+                                    description: Time to live in seconds. Defaults to 300.
+                                  alias:
+                                    type: boolean
+                                    description: Replaces options.alias for this set.
+                                  evaluateTargetHealth:
+                                    type: boolean
+                                    description: Replaces options.evaluateTargetHealth for this set.
                     records:
                       type: array
                       description: Records of other types.
