@@ -6,12 +6,11 @@ import os
 from collections.abc import Callable, Iterable, Sequence
 from operator import add
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import structlog
 
-from server import _native
-from server._native import BulkZone, BulkZoneBuilder, Tables, read_records
+from server._native import BulkZone, BulkZoneBuilder, Tables, ZoneWeights, read_records
 from server.answer.responder import META_TYPES
 from server.answer.response import NOT_AUTHORITATIVE, NOT_READY, NOTIMP, ErrorResponse
 from server.plane.index import NativeIndex
@@ -104,7 +103,7 @@ class NativeCatalog(Catalog):
             rotate_addresses=rotate_addresses,
         )
         self._complete = False
-        self._weights: dict[WireName, tuple[Weights, Any]] = {}
+        self._weights: dict[WireName, tuple[Weights, ZoneWeights]] = {}
         super().__init__()
 
     @property
@@ -137,18 +136,18 @@ class NativeCatalog(Catalog):
             self.native.put(apex, None)
         else:
             zone.index = index = NativeIndex.convert(zone.index)
-            self.native.put(apex, index.bulk, *self._convert_weights(apex, zone.weights))
+            self.native.put(apex, index.bulk, self._convert_weights(apex, zone.weights))
         super()._put(apex, zone)
 
-    def _convert_weights(self, apex: WireName, weights: Weights) -> tuple[Any, ...]:
+    def _convert_weights(self, apex: WireName, weights: Weights) -> ZoneWeights | None:
         """Copy a zone's weights to native memory, unless they are those of its previous version."""
         if not weights:
             self._weights.pop(apex, None)
-            return ()
+            return None
         if apex not in self._weights or self._weights[apex][0] is not weights:
             sets = [(owner, type_, _encode_variants(each)) for (owner, type_), each in weights.items()]
-            self._weights[apex] = weights, vars(_native)["ZoneWeights"](sets)
-        return (self._weights[apex][1],)
+            self._weights[apex] = weights, ZoneWeights(sets)
+        return self._weights[apex][1]
 
 
 def _encode_variants(weighted: WeightedSet) -> list[tuple[int, list[tuple[int, int, tuple[bytes, ...]]]]]:

@@ -79,7 +79,7 @@ def server(request: pytest.FixtureRequest) -> Server:
         catalog = Catalog()
         matcher = Matcher(catalog)
         return Server(catalog, lambda packet: matcher.answer(packet, "127.0.0.1"))
-    if not has_native() or "ZoneWeights" not in vars(__import__("server._native")._native):
+    if not has_native():
         pytest.skip("The Rust extension is not built.")
     from server.plane.catalog import NativeCatalog
 
