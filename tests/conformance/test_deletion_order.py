@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import nullcontext
 from itertools import product
@@ -9,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from controllers.api.group import CONFIRM_CHANGE
 from kube.errors import Invalid
 from tests.conformance.drivers import Object, rrset
 from tests.conformance.harness import CLOUDS, PLATFORM, Harness, start_harness
@@ -100,3 +102,27 @@ def test_records_cannot_be_retained_in_a_zone_that_is_deleted(harness: Harness, 
     zone_class = Scenario(harness, harness.drivers[provider]).use_class("delete", recordDeletionPolicy="Retain")
     with pytest.raises(Invalid, match="recordDeletionPolicy"):
         harness.apply(zone_class)
+
+
+@pytest.mark.parametrize("provider", CLOUDS)
+def test_protected_records_outlast_the_deletion_of_all_manifests(harness: Harness, provider: str) -> None:
+    """Deleting a namespace deletes the Zone and its RecordSets together."""
+    case = Scenario(harness, harness.drivers[provider])
+    protected = case.use_class("retain")
+    protected["spec"]["deletionProtection"] = True
+    www = case.a("www", ADDRESS)
+    harness.apply(protected)
+    case.publish(case.zone, www)
+
+    harness.delete(case.zone, www)
+    for _ in harness.poll(lambda: case.get(case.zone)["status"]):
+        if found := re.search(rf"{CONFIRM_CHANGE}: (\w+)", str(case.get(case.zone)["status"])):
+            break
+    harness.wait_until_idle()
+    assert case.lookup("www")
+
+    assert found
+    case.zone["metadata"]["annotations"] = {CONFIRM_CHANGE: found[1]}
+    harness.apply(case.zone)
+    case.remove(case.zone, www)
+    assert not case.lookup("www")

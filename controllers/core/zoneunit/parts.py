@@ -189,12 +189,12 @@ def item_matches_claim(claim: RecordSet, item: UnitRecordSet) -> bool:
     return all(getattr(item, name) == getattr(claim.spec, name) for name in _COPIED_FIELDS)
 
 
-MAX_PART_BYTES: Final = 700 * 1024
-"""The size up to which a part takes new names."""
-MAX_SHARED_PART_BYTES: Final = 900 * 1024
+MAX_PART_BYTES: Final = 64 * 1024
+"""The size up to which a part takes new names. Large items of one tenant must not slow down the edits of its neighbours."""
+MAX_SHARED_PART_BYTES: Final = 112 * 1024
 """The size up to which a part takes further types of its names, so that one write can replace them all."""
-MAX_GROWN_PART_BYTES: Final = 1024 * 1024
-"""The size up to which edits may grow a part. The rest of etcd's 1.5 MiB is left for error messages and provider state."""
+MAX_GROWN_PART_BYTES: Final = 128 * 1024
+"""The size up to which edits may grow a part. A larger item gets a part of its own."""
 MAX_PART_ITEMS: Final = 24
 """The API server and every watcher process a whole part for each edit. A part that is already larger stays valid."""
 WITHDRAWAL_BYTES: Final = 3 * 1024

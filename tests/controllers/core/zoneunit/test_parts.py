@@ -44,32 +44,32 @@ def test_small_or_empty_zone_has_one_part() -> None:
 
 
 def test_new_part_is_added_when_existing_parts_are_full() -> None:
-    parts = assign_parts([large(number, 300) for number in range(5)], EMPTY)
+    parts = assign_parts([large(number, 25) for number in range(5)], EMPTY)
     assert [len(items) for items in parts.values()] == [2, 2, 1]
 
 
 def test_existing_items_do_not_move_and_new_items_fill_gaps() -> None:
-    items = [large(number, 300) for number in range(5)]
+    items = [large(number, 25) for number in range(5)]
     stored = stored_in(assign_parts(items, EMPTY))
     before = stored.part_of
     kept = [item for item in items if item.key != items[0].key]
-    new_claim = large(9, 300)
+    new_claim = large(9, 25)
     after = position(assign_parts([*kept, new_claim], stored))
     assert {key: after[key] for key in before if key in after} == {item.key: before[item.key] for item in kept}
     assert after[new_claim.key] == before[items[0].key]
 
 
 def test_empty_part_is_dropped_and_its_number_reused() -> None:
-    items = [large(number, 500) for number in range(3)]
+    items = [large(number, 40) for number in range(3)]
     stored = stored_in(assign_parts(items, EMPTY))
     before = stored.part_of
     assert sorted(before.values()) == [0, 1, 2]
     kept = [items[0], items[2]]
     assert assign_parts(kept, stored).keys() == {0, 2}
-    assert position(assign_parts([*kept, large(9, 500)], stored))[ObjectKey("team", "r9")] == 1
+    assert position(assign_parts([*kept, large(9, 40)], stored))[ObjectKey("team", "r9")] == 1
 
 
-@given(sizes=st.lists(st.integers(1, 400), max_size=12))
+@given(sizes=st.lists(st.integers(1, 60), max_size=12))
 def test_no_part_exceeds_the_size_limit(sizes: list[int]) -> None:
     parts = assign_parts([large(number, size) for number, size in enumerate(sizes)], EMPTY)
     assert all(sum(map(estimate_size_bytes, items)) <= MAX_PART_BYTES for items in parts.values())
@@ -95,8 +95,8 @@ def test_part_above_the_item_limit_keeps_its_items_and_takes_no_more() -> None:
 
 
 def test_name_is_split_when_its_part_is_too_large() -> None:
-    items = [large(1, 500), large(2, 500)]
-    other_type = large(3, 100).model_copy(update={"name": items[0].name})
+    items = [large(1, 50), large(2, 50)]
+    other_type = large(3, 20).model_copy(update={"name": items[0].name})
     assert position(assign_parts([*items, other_type], stored_in({0: items})))[other_type.key] == 1
 
 
@@ -120,7 +120,7 @@ def test_withdrawals_take_room_in_part_0() -> None:
     assert assign_parts([large(1, 1)], EMPTY, reserved_bytes=MAX_PART_BYTES).keys() == {0, 1}
 
 
-@given(sizes=st.lists(st.none() | st.integers(1, 400), max_size=12), source=st.integers(0, 2))
+@given(sizes=st.lists(st.none() | st.integers(1, 60), max_size=12), source=st.integers(0, 2))
 def test_only_edited_items_move_and_only_upward_until_every_part_fits(sizes: list[int | None], source: int) -> None:
     before = [large(number, 1) for number in range(len(sizes))]
     after = [
