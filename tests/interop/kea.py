@@ -60,7 +60,7 @@ def run_kea(folder: Path, ddns: dict[str, Any], dhcp_settings: dict[str, Any]) -
         "lease-database": {"type": "memfile", "persist": False},
         "subnet4": [{**subnet, "relay": {"ip-addresses": ["127.0.0.1"]}}],
     }
-    servers = (
+    servers: tuple[tuple[str, dict[str, Any], list[str], str], ...] = (
         ("kea-dhcp-ddns", {"DhcpDdns": {**ddns["DhcpDdns"], "port": ddns_port}}, [], "DHCP_DDNS_STARTED"),
         ("kea-dhcp4", {"Dhcp4": dhcp}, ["-p", str(dhcp_port), "-P", str(free_port())], "DHCP4_STARTED"),
     )

@@ -37,7 +37,7 @@ from zonemodel.records.model import (
 )
 from zonemodel.records.mx import MXBody, MXModel
 from zonemodel.records.ns import NSBody, NSModel
-from zonemodel.records.rdata import RdataModel, canonical_rdata, format_rdata, parse_rdatas, validate_rdata
+from zonemodel.records.rdata import RdataModel, canonical_rdata, format_rdata, parse_rdata, parse_rdatas, validate_rdata
 from zonemodel.records.structured import (
     DSRecord,
     NAPTRRecord,
@@ -350,7 +350,8 @@ def _validate_spelling(record: Field, record_type: RecordType, field: str) -> It
         declared = encode_bodies(RecordBodies.model_validate({field: record.child(field).value}), record_type)
     except ValueError:
         declared = ()
-    for item, wire in zip(spelling.items(), parse_rdatas(code, spelling.value), strict=True):
+    for item in spelling.items():
+        wire = parse_rdata(code, item.text or "")
         if canonical_rdata(code, wire) not in declared:
             yield item.error(
                 f"a record of {record.child(field).path} in another case; change or remove {spelling.path}"
