@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from controllers.api.group import DNSSEC_NAMESPACE
 from server.credential import JOIN_VARIABLE, JoinCode
 from tools.polling import poll_until
 from tools.process import ROOT
@@ -102,8 +103,8 @@ def test_second_server_answers_after_a_power_cut_and_reads_no_secret(tmp_path: P
             code = JoinCode.decode(printed.split()[0].removeprefix(f"{JOIN_VARIABLE}="))
             kubectl = f"kubectl --server {code.url} --insecure-skip-tls-verify --token {code.token} get --raw"
             assert "+dns-api" in second.run(f"{kubectl} /version").stdout
-            assert "kind: Secret" in first.run(f"{DNS_API} get secrets -n dns-api-dnssec -o yaml").stdout
-            for path in ("secrets", "namespaces/dns-api-dnssec/secrets", "secrets?watch=1"):
+            assert DNSSEC_NAMESPACE in first.run(f"{DNS_API} get secrets -A -o yaml").stdout
+            for path in ("secrets", f"namespaces/{DNSSEC_NAMESPACE}/secrets", "secrets?watch=1"):
                 assert "Forbidden" in second.run(f"{kubectl} '/api/v1/{path}'", check=False).stderr
 
         with second.start(server):
