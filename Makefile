@@ -153,6 +153,10 @@ test-wheel: setup wheel ## Install the wheel with `uv tool install` and run it (
 docs: $(PRODUCT) $(DEV) ## Build the documentation site in build/site
 	@$(BIN)/python -m mkdocs build --strict
 
+.PHONY: test-docs
+test-docs: docs ## Check in Chromium that the site's search leads to the right pages
+	@$(BIN)/python -m pytest -q tests/readme/check_search.py
+
 .PHONY: test-images
 test-images: tools ## Build the images with buildah and run their entry points (needs root)
 	@tools/build-images server,manager,standalone $(BIN)/python -m pytest -q -p no:cacheprovider tests/images/check_images.py

@@ -314,6 +314,9 @@ async def verify_zone(
     client: Client, request: VerifyRequest, on_progress: ProgressCallback = ignore_progress
 ) -> Comparison:
     zone = await _get_zone(client, request)
+    if zone.spec.read_only_reason:
+        problem = f"{zone.spec.domain_name} is a secondary or catalog zone, so it has no RecordSets to verify"
+        raise CommandError(f"{problem}; to compare two servers, use `dns-api query --compare`")
     all_claims = await _list_record_sets(client, zone)
     claims = [claim for claim in all_claims if has_body(claim)]
     skip_reason = "the provider derives its records from spec.options, so the expected values are unknown"

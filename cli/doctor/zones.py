@@ -18,6 +18,7 @@ from cli.api.installation import installed_name
 from cli.backup import dnssec_status
 from cli.doctor.finding import CheckResult, Finding, failed, from_api_error, ok, skipped, warning
 from cli.doctor.memory import scan
+from cli.name_server import NOT_CONNECTED, list_name_servers
 from cli.record.access import Reader
 from cli.verify import SERVER_SERVICE, list_ready_servers
 from cli.zone.views import server_group_of
@@ -99,6 +100,8 @@ async def _check_group(
         remedy = f"check the name server pods: kubectl -n {namespace} get pods,endpointslices -l {selector}"
         service = group_service(await installed_name(client, SERVER_SERVICE), group)
         yield failed("servers", f"{namespace}/{service}", "no name server is ready", remedy)
+    async for finding in _check_added_servers(client, namespace):
+        yield finding
     dns_client = NetworkDnsClient()
     for server in servers:
         for address in server.addresses:
@@ -107,6 +110,16 @@ async def _check_group(
             if finding.result is CheckResult.OK:
                 async for each in _validate_signed_zones(dns_client, server, address, expected):
                     yield each
+
+
+async def _check_added_servers(client: Client, namespace: str) -> AsyncIterator[Finding]:
+    """Report the servers that have a credential but are not registered. No Zone's status mentions them."""
+    for server in await list_name_servers(client, namespace):
+        if server.state == NOT_CONNECTED:
+            remedy = f"start it and check that it reaches the API, or run `dns-api name-server remove {server.name}`"
+            yield warning(
+                "servers", f"{server.name} {server.address}", "not connected, so it may serve old data", remedy
+            )
 
 
 def _expected_zone(zone: Object) -> ExpectedZone:

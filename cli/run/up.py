@@ -161,6 +161,9 @@ def up_command(
         apps=apps,
         health=health,
     )
+    if server.transfer.secondaries:
+        scope = "--secondary applies only to this server, and `zone list` and `doctor` do not see its zones"
+        typer.echo(f"warning: {scope}; use `dns-api zone create ZONE --primary ADDRESS` instead", err=True)
     configure_logging(log_format=log_format, level=log_level)
     tune_gc()
     raise_open_file_limit()

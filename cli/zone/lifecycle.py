@@ -214,6 +214,9 @@ async def _build_with_new_class(client: Client, request: ZoneRequest, classes: S
     servers = [parse_name_server(each, request.domain) for each in request.name_servers]
     if not servers and request.catalog:
         raise CommandError("a catalog lists the zones of a ZoneClass; set --zone-class, or --name-server for a new one")
+    if not servers and request.primaries and classes and not await find_up_address(client):
+        problem = f"no ZoneClass that you can read allows {request.domain} and has the primaries in allowedPrimaries"
+        raise CommandError(f"{problem}; ask the owner of one to add them, or set --name-server for a new class")
     if not servers:
         servers = await _default_name_servers(client, request, classes)
     try:
@@ -332,13 +335,13 @@ async def _default_name_servers(client: Client, request: ZoneRequest, visible: S
             "with --name-server NAME=ADDRESS"
         )
     first: Manifest = {"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}
-    return [first, *(each for each in await _added_name_servers(client, classes) if each["name"] != first["name"])]
+    return [first, *(each for each in await _added_name_servers(client, classes, group) if each["name"] != first["name"])]
 
 
-async def _added_name_servers(client: Client, classes: Sequence[ZoneClass]) -> list[Manifest]:
+async def _added_name_servers(client: Client, classes: Sequence[ZoneClass], group: str) -> list[Manifest]:
     """Return the servers from `name-server add` that other zones list. The rest are meant to be hidden."""
     listed = {server["name"]: server for each in classes for server in _parameters(each).get("nameServers", ())}
-    selector = f"{NAME_SERVER_LABEL},{group_selector(DEFAULT_SERVER_GROUP)}"
+    selector = f"{NAME_SERVER_LABEL},{group_selector(group)}"
     secrets = (await client.list(SECRETS, namespace="dns-api-system", label_selector=selector)).items
     names = (each["metadata"]["name"].partition(".")[2] for each in secrets)
     return [listed[name] for name in names if name in listed]

@@ -34,6 +34,7 @@ from cli.zone.builder import ApexError, head_from_parameters
 from cli.zone.lifecycle import zones_of_class
 from cli.zone.manifests import Manifest, class_key, zone_ref_key
 from cli.zone.setting import (
+    DNSSEC,
     NAME_SERVERS,
     SETTINGS,
     Edits,
@@ -175,6 +176,8 @@ def _require_supported(zone: Manifest, edits: Edits) -> None:
             subject = f"zone {zone['spec']['domainName']} uses {zone['spec']['provider']['name']}"
             fix = "; change it at that provider" if setting.is_hosted_only else ""
             raise InputError(setting.name, f"{subject}, for which dns-api has no setting {setting.label!r}{fix}")
+        if setting is DNSSEC and zone["spec"].get("catalog"):
+            raise InputError(setting.name, "a catalog zone is never signed; name one of its members instead")
         if is_up_to_primary(setting, zone):
             domain = zone["spec"]["domainName"]
             fix = f"change the setting {setting.label!r} on its primary, or run `dns-api zone convert {domain}`"

@@ -184,11 +184,16 @@ class ZoneSpec(Model):
         return describe_read_only(self.domain_name, self.secondary, is_catalog=bool(self.catalog))
 
 
+def is_following(secondary: Secondary | None) -> bool:
+    """Return whether a zone is transferred from a primary, as opposed to being converted or primary itself."""
+    return secondary is not None and not secondary.force_conversion
+
+
 def describe_read_only(domain: str, secondary: Secondary | None, *, is_catalog: bool) -> str | None:
     """Explain why a zone does not publish RecordSets and what to do instead, or return None if it does."""
     if is_catalog:
         return f"{domain} is a catalog zone, whose records are generated from the zones of its ZoneClass"
-    if secondary is None or secondary.force_conversion:
+    if secondary is None or not is_following(secondary):
         return None
     return (
         f"{domain} is a secondary zone; change its records on the primary {', '.join(secondary.primaries)}, "

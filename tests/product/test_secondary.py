@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from pathlib import Path
 
+import dns.message
+import dns.query
 import dns.rcode
 import pytest
 
@@ -15,8 +18,10 @@ from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Product
 from tests.product.test_restore import run_cli
+from tests.server.client import DnsClient
 from tests.server.transfer.daemon import HOST, KEY_LINE, KEY_NAME, Bind, Daemon, Knot, Role, run_daemon
 from tests.server.transfer.zone import fetch, serial, wait_for_serial
+from tools.polling import poll_until
 from tools.ports import free_port
 
 Dns = Callable[..., Coroutine[None, None, str]]
@@ -70,6 +75,8 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
         assert "secondary zone" in await dns_api("record", "add", f"new.{domain}", "A", "192.0.2.7", exit_code=1)
         assert "secondary zone" in await dns_api("key", "create", "router", "--zone", domain, exit_code=1)
         assert "secondary zone" in await dns_api("dnssec", "enable", domain, exit_code=1)
+
+        assert "no RecordSets to verify" in await dns_api("verify", domain, exit_code=1)
 
         bind.zone_file.write_text(zone_text(domain, 2))
         bind.reload()  # The refresh interval is an hour, so only the signed NOTIFY can cause the transfer.
@@ -181,3 +188,50 @@ async def test_knot_and_bind_follow_the_catalog(product: Product, harness: Harne
     assert sum(each[2] == "PTR" for each in await fetch(product.dns.port, catalog, signed=False)) == 1
     assert "catalog zone" in await dns_api("record", "add", f"a.{catalog}", "A", "192.0.2.1", exit_code=1)
     assert product.dns.query(outsider, "SOA").rcode() == dns.rcode.NOERROR
+
+
+class SigningKnot(Knot):
+    def configuration(self) -> str:
+        policy = "policy:\n  - id: nsec3\n    nsec3: on\ntemplate:\n"
+        text = super().configuration().replace("template:\n", policy)
+        return f"{text}    dnssec-signing: on\n    dnssec-policy: nsec3\n"
+
+
+@pytest.mark.slow
+async def test_signed_copy_validates_and_is_not_converted_by_accident(
+    product: Product, harness: Harness, tmp_path: Path
+) -> None:
+    dns_api, domain, port = command_line(product, harness.namespace), harness.domain, product.dns.port
+    knot = SigningKnot(tmp_path / "knot", Role(domain, secondary=port), free_port())
+
+    async def assert_same_answers(number: int) -> None:
+        theirs = DnsClient(HOST, knot.port)
+        await asyncio.to_thread(poll_until, lambda: f"192.0.2.{number}" in str(ask(theirs, "www", "A")), "Knot")
+        await wait_for_serial(port, domain, await serial(knot.port, domain) or 0)
+        for question in (("@", "SOA"), ("@", "DNSKEY"), ("@", "NS"), ("www", "A"), ("www", "TXT"), ("none", "A")):
+            assert ask(product.dns, *question) == ask(theirs, *question)
+
+    def ask(server: DnsClient, owner: str, rdtype: str) -> set[str]:
+        query = dns.message.make_query(f"{owner}.{domain}".removeprefix("@."), rdtype, want_dnssec=True)
+        with suppress(OSError):
+            reply = dns.query.tcp(query, server.host, 10, server.port)
+            return {line for each in reply.answer or reply.authority for line in each.to_text().splitlines()}
+        return set()
+
+    try:
+        knot.start(zone_text(domain, 1))
+        await asyncio.to_thread(poll_until, lambda: bool(ask(DnsClient(HOST, knot.port), "www", "A")), "Knot")
+        await dns_api("zone", "create", domain, "--primary", f"{HOST}:{knot.port}", "--name-server", "ns.example.net")
+        await assert_same_answers(1)
+        knot.zone_file.write_text(zone_text(domain, 9))
+        knot.reload()
+        await assert_same_answers(9)
+    finally:
+        await asyncio.to_thread(knot.stop)
+
+    assert "DS records" in await dns_api("zone", "convert", domain, exit_code=1)
+    await harness.client.patch_merge(ZONES, {"spec": {"secondary": None}}, namespace=harness.namespace, name=domain)
+    await harness.until_condition(ZONES, domain, "Programmed", "False", "ProviderChangeDeferred")
+    assert "RRSIG" in str(ask(product.dns, "www", "A"))
+    await dns_api("zone", "convert", domain, "--accept-losses")
+    assert ask(product.dns, "www", "A") == {f"www.{domain}. 300 IN A 192.0.2.9"}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Final
 
 from controllers.api.zone import describe_read_only
@@ -21,6 +22,8 @@ from zonemodel.name import to_wire
 
 SCHEMA_VERSION: Final = "2"
 _ID_DIGITS: Final = 32
+_CACHED_MEMBERS: Final = 65536
+"""Every status report of a name server causes a reconcile, which should not rebuild all entries."""
 
 
 class Catalogs:
@@ -63,12 +66,19 @@ def _changes_existence(change: Change[Any]) -> bool:
 
 def build_catalog(header: ZoneHeader, members: Iterable[str]) -> GeneratedZone:
     """Return a catalog zone (RFC 9432 section 4). Its TTLs are 0, because resolvers do not use it."""
-    records: list[dict[str, Any]] = [{"name": "version", "type": "TXT", "txt": {"values": [SCHEMA_VERSION]}}]
-    for domain in members:
-        records.append({"name": f"{member_id(domain)}.zones", "type": "PTR", "ptr": {"records": [{"target": domain}]}})
-    entries = (SnapshotEntry.from_record(HostedRecordSet.model_validate({**each, "ttl": 0})) for each in records)
+    entries = [_build_entry("version", "TXT", {"values": [SCHEMA_VERSION]}), *map(_build_member, members)]
     catalog_header = replace(header, name_servers=(NameServer(name="invalid"),))
     return GeneratedZone(catalog_header, {each.key: each for each in entries})
+
+
+@lru_cache(_CACHED_MEMBERS)
+def _build_member(domain: str) -> SnapshotEntry:
+    return _build_entry(f"{member_id(domain)}.zones", "PTR", {"records": [{"target": domain}]})
+
+
+def _build_entry(name: str, record_type: str, body: dict[str, Any]) -> SnapshotEntry:
+    fields = {"name": name, "type": record_type, "ttl": 0, record_type.lower(): body}
+    return SnapshotEntry.from_record(HostedRecordSet.model_validate(fields))
 
 
 def member_id(domain: str) -> str:

@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
-from controllers.api.zone import Secondary, describe_read_only
+from controllers.api.zone import Secondary, describe_read_only, is_following
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.providers.hosted.parameters import ZoneHeader, parse_address_port
 from controllers.providers.hosted.secondary.copy import ZoneCopy
@@ -47,21 +47,21 @@ class SecondaryZones:
     async def generate(self, view: HostedView, main: ZoneUnit, decision: PublishDecision) -> Generation | None:
         """Return what to publish and report, or None if the zone publishes its RecordSets. Raises KubeError."""
         spec = main.spec.zone.secondary
-        is_forced = spec is not None and bool(spec.force_conversion)
         has_published_copy = view.manifest is not None and view.manifest.spec.secondary is not None
-        is_primary = is_forced or (spec is None and not has_published_copy)
-        if is_primary:
+        if not is_following(spec) and not has_published_copy:
             self.forget(view.key)
             return None
 
         if view.key not in self._refresher.zones:
             self._refresher.zones[view.key] = await self._recover(view, main)
         state = self._refresher.zones[view.key]
-        may_transfer = spec is not None and decision.action is PublishAction.SERVE
-        source = _build_source(main, spec, decision) if spec is not None and may_transfer else None
+        if not is_following(spec):
+            self._refresher.track(view.key, None, _notifications(view))
+            return _delay_conversion(view, state, decision, is_forced=spec is not None)
+        assert spec is not None, "only a secondary zone follows a primary"
+        # Without a usable ZoneClass, it is unknown which primaries are allowed.
+        source = _build_source(main, spec, decision) if decision.action is PublishAction.SERVE else None
         self._refresher.track(view.key, source, _notifications(view))
-        if spec is None:
-            return _delay_conversion(view, state, decision)
         return follow_primary(main.spec.zone.domain_name, spec, state, decision.header, self._wall_clock())
 
     async def _recover(self, view: HostedView, main: ZoneUnit) -> RefreshState:
@@ -155,14 +155,18 @@ def _build_zone(copy: ZoneCopy, header: ZoneHeader | None, secondary: SecondaryS
     return GeneratedZone(copied, copy.entries, copy.serial, secondary)
 
 
-def _delay_conversion(view: HostedView, state: RefreshState, decision: PublishDecision) -> Generation | None:
+def _delay_conversion(
+    view: HostedView, state: RefreshState, decision: PublishDecision, *, is_forced: bool
+) -> Generation | None:
     """Keep serving the last copy of a former secondary zone until its RecordSets can take over without a gap."""
     assert view.manifest is not None, "a copy is published"
     assert view.manifest.spec.secondary is not None, "a copy is published"
-    if state.copy is None:
+    if decision.action is not PublishAction.SERVE or decision.header is None:
+        obstacle = "The ZoneClass cannot be used."  # A frozen zone would publish none of its RecordSets.
+    elif is_forced:
+        return None
+    elif state.copy is None:
         obstacle = "Pages of the published copy are missing."
-    elif decision.action is not PublishAction.SERVE or decision.header is None:
-        obstacle = "The ZoneClass cannot be used."
     else:
         items = (item for part in view.parts for item in part.spec.record_sets)
         obstacle = find_conversion_obstacle(state.copy, items, decision.header)

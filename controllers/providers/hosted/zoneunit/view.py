@@ -11,6 +11,7 @@ from controllers.api.condition import ACCEPTED, ConditionResult, Reason, conditi
 from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.api.provider import Provider
 from controllers.api.server_group import group_of_class
+from controllers.api.zone import is_following
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.providercontract.conversion_queue import ConvertedClass
@@ -333,7 +334,7 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         )
     domain = Fqdn(main.spec.zone.domain_name)
     missing_glue = [f"nameServers[{index}] {name}" for index, name in servers_without_addresses(parameters, domain)]
-    if missing_glue:
+    if missing_glue and not is_following(main.spec.zone.secondary):  # A secondary zone has its primary's name servers.
         message = (
             f"ZoneClass {main.spec.zone.zone_class_ref.key} must set addresses for {', '.join(missing_glue)}, "
             f"because name servers inside {domain} need glue records. {FROZEN}."

@@ -1,0 +1,48 @@
+"""The ranking of the site's search, as a browser shows it. `make test-docs` builds the site first."""
+
+from __future__ import annotations
+
+import shutil
+
+from aiohttp import web
+from aiohttp.test_utils import TestServer as AppServer
+from playwright.async_api import async_playwright
+
+from tools.process import ROOT
+
+ARGUMENTS = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+FIRST_RESULTS = {
+    "reverse": "guides/zones.html",
+    "change name servers": "guides/zones.html",
+    "DHCP": "guides/dhcp.html",
+    "upgrade": "guides/backup-and-upgrade.html",
+    "backup": "guides/backup-and-upgrade.html",
+    "second name server": "guides/second-server.html",
+    "catalog": "guides/catalog-zones.html",
+}
+
+
+async def test_common_searches_lead_to_the_right_page() -> None:
+    chromium = shutil.which("chromium")
+    assert chromium is not None, "install Chromium with `make setup`"
+    site = web.Application()
+    site.router.add_static("/", ROOT / "build/site")
+    found = {}
+    async with (
+        AppServer(site) as server,
+        async_playwright() as playwright,
+        await playwright.chromium.launch(executable_path=chromium, args=ARGUMENTS) as browser,
+    ):
+        page = await browser.new_page()
+        page.set_default_timeout(120_000)
+        await page.goto(str(server.make_url("/index.html")))
+        box, first = page.get_by_role("textbox", name="Search"), page.locator(".md-search-result__link").first
+        for query in FIRST_RESULTS:
+            await box.fill(query)
+            await box.press("End")  # The search starts when a key is released.
+            # Each link names the terms that it matched, which tells these results from the previous ones.
+            await first.and_(page.locator(f"[href*='{query.split()[0].lower()}' i][href*='?h=']")).wait_for()
+            found[query] = (
+                str(await first.get_attribute("href")).partition("?")[0].removeprefix(str(server.make_url("/")))
+            )
+    assert found == FIRST_RESULTS
