@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import dns.message
@@ -12,8 +13,9 @@ import dns.query
 import dns.rcode
 import pytest
 
-from controllers.api.group import SECRETS, ZONES
+from controllers.api.group import SECRETS, SERVICES, ZONES
 from kube.config import connect
+from tests.cli.command import Cli
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.product import Product
@@ -24,6 +26,7 @@ from tests.server.transfer.zone import fetch, serial, wait_for_serial
 from tools.polling import poll_until
 from tools.ports import free_port
 
+EXTERNAL_DNS = "external-dns.alpha.kubernetes.io"
 Dns = Callable[..., Coroutine[None, None, str]]
 
 
@@ -76,13 +79,23 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
         assert "secondary zone" in await dns_api("key", "create", "router", "--zone", domain, exit_code=1)
         assert "secondary zone" in await dns_api("dnssec", "enable", domain, exit_code=1)
 
+        service = {"apiVersion": "v1", "kind": "Service", "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}}
+        annotations = {f"{EXTERNAL_DNS}/hostname": f"web.{domain}", f"{EXTERNAL_DNS}/target": "192.0.2.8"}
+        await harness.apply(service | {"metadata": {"name": "web", "annotations": annotations}})
+        status = partial(Cli({"KUBECONFIG": str(product.kubeconfig)}, harness.namespace).ok, "get", "-o", "json")
+        await asyncio.to_thread(poll_until, lambda: "secondary zone" in status("endpointrecordsets"), "the refusal")
+        assert harness.rcode("web", "A") == "NXDOMAIN"
+        await harness.delete(SERVICES, "web")
+        await asyncio.to_thread(poll_until, lambda: "192.0.2.8" not in status("recordsets"), "the cleanup")
         assert "no RecordSets to verify" in await dns_api("verify", domain, exit_code=1)
 
-        bind.zone_file.write_text(zone_text(domain, 2))
-        bind.reload()  # The refresh interval is an hour, so only the signed NOTIFY can cause the transfer.
-        await wait_for_serial(port, domain, 2)
+        for number, extra in ((2, bulk.replace("host1 ", "other ")), (3, "")):
+            bind.zone_file.write_text(zone_text(domain, number, extra))
+            bind.reload()  # The refresh interval is an hour, so only the signed NOTIFY can cause the transfer.
+            await wait_for_serial(port, domain, number)
+            assert await fetch(port, domain, signed=False) == await fetch(bind.port, domain)
+        assert ": IXFR started" in bind.log_file.read_text()
         expected = await fetch(bind.port, domain)
-        assert await fetch(port, domain, signed=False) == expected
 
     conversion = asyncio.create_task(dns_api("zone", "convert", domain))
     while not conversion.done():
@@ -91,7 +104,7 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
     assert "converted" in await conversion
     converted = await fetch(port, domain, signed=False)
     assert [each for each in converted if each[2] != "SOA"] == [each for each in expected if each[2] != "SOA"]
-    assert (await serial(port, domain) or 0) > 2
+    assert (await serial(port, domain) or 0) > 3
     await dns_api("record", "add", f"new.{domain}", "A", "192.0.2.7")
     assert await harness.names(SECRETS) == []
 

@@ -1,11 +1,11 @@
-"""SOA queries and zone transfers from a primary, over TCP (RFC 1034 section 4.3.5, RFC 5936, RFC 8945)."""
+"""SOA queries and zone transfers from a primary, over TCP (RFC 1034 section 4.3.5, RFC 1995, RFC 5936, RFC 8945)."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -16,6 +16,7 @@ import dns.name
 import dns.rcode
 import dns.rdataclass
 import dns.rdatatype
+import dns.rrset
 import dns.tsig
 
 from controllers.probe.address import Address
@@ -60,9 +61,16 @@ class Primary:
             raise PrimaryError("it is not authoritative for the zone")
         return int(soa[0][0].serial)
 
-    async def transfer(self) -> ZoneCopy:
-        builder = CopyBuilder(self.origin)
-        async with self._request(dns.rdatatype.AXFR) as response:
+    async def transfer(self, base: ZoneCopy | None = None) -> ZoneCopy:
+        """Return the primary's version of the zone. With `base`, first ask only for the changes since then."""
+        if base is not None:
+            with suppress(PrimaryError):  # The primary may lack IXFR, or its diffs may not fit our copy.
+                return await self._transfer(base)
+        return await self._transfer(None)
+
+    async def _transfer(self, base: ZoneCopy | None) -> ZoneCopy:
+        builder = CopyBuilder(self.origin, base)
+        async with self._request(dns.rdatatype.AXFR if base is None else dns.rdatatype.IXFR, base) as response:
             while not builder.is_complete:
                 message = await response.read()
                 await asyncio.to_thread(builder.add, message.answer)
@@ -70,8 +78,10 @@ class Primary:
             return await asyncio.to_thread(builder.build)
 
     @asynccontextmanager
-    async def _request(self, rdtype: dns.rdatatype.RdataType) -> AsyncIterator[_Response]:
+    async def _request(self, rdtype: dns.rdatatype.RdataType, base: ZoneCopy | None = None) -> AsyncIterator[_Response]:
         query = dns.message.make_query(self.origin, rdtype, flags=0)
+        if base is not None:  # RFC 1995 section 3
+            query.authority.append(dns.rrset.from_text(self.origin, 0, "IN", "SOA", f". . {base.serial} 0 0 0 0"))
         if self.key is not None:
             query.use_tsig(self.key)
         try:

@@ -183,7 +183,7 @@ async def fetch_latest(primary: Primary, current: ZoneCopy | None, *, has_expire
     if has_expired:
         return await primary.transfer()
     if is_ahead(serial, current.serial):
-        copy = await primary.transfer()
+        copy = await primary.transfer(current)
         serial = copy.serial
         if is_ahead(serial, current.serial):
             return copy

@@ -113,6 +113,50 @@ def test_invalid_transfer_is_rejected(lines: Sequence[str], problem: str, monkey
         transfer()
 
 
+BASE = (NS, WWW, "mail 60 MX 1 A.example.net.", "gone 60 TXT x")
+
+
+def update(*lines: str) -> ZoneCopy:
+    builder = CopyBuilder(ORIGIN, build(*BASE))
+    builder.add(records(*lines))
+    assert builder.is_complete
+    return builder.build()
+
+
+def test_diffs_lead_to_the_same_copy_as_a_full_transfer() -> None:
+    new_ns, www, mail = "@ 5 NS new.example.net.", "www 900 A 192.0.2.1", "mail 60 MX 2 b.example.net."
+    first = (soa(1), NS, WWW, "mail 60 MX 1 a.EXAMPLE.net.", "out.net. 1 TXT x", soa(2), new_ns, www, "brief 1 TXT x")
+    second = (soa(2), "brief 1 TXT x", "gone 60 TXT x", soa(3), mail)
+    expected = build(new_ns, www, mail, first=soa(3))
+    assert update(soa(3), *first, *second, soa(3)) == expected
+    assert update(soa(3), new_ns, www, mail, soa(3)) == expected
+    assert update(soa(2), soa(1), soa(2), soa(2)) == build(*BASE, first=soa(2))
+
+
+@pytest.mark.parametrize(
+    ("lines", "problem"),
+    [
+        ((soa(1),), "no newer version"),
+        ((soa(3), soa(2)), "differ"),
+        ((soa(3), soa(1), soa(2), soa(3)), "does not start"),
+        ((soa(2), soa(1), "www 60 A 192.0.2.9"), "does not have"),
+        ((soa(2), soa(1), "@ 60 NS other."), "does not have"),
+    ],
+)
+def test_diff_that_does_not_fit_is_rejected(lines: Sequence[str], problem: str) -> None:
+    with pytest.raises(InvalidCopyError, match=problem):
+        update(*lines)
+
+
+@pytest.mark.parametrize(("limit", "value"), [("MAX_RECORDS", 5), ("MAX_COPY_BYTES", 300)])
+def test_diffs_cannot_grow_a_zone_beyond_the_limits(limit: str, value: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    builder = CopyBuilder(ORIGIN, build(NS, *(f"h{number} 1 TXT x" for number in range(5))))
+    builder.add(records(soa(2), soa(1), soa(2), WWW, soa(2)))
+    monkeypatch.setattr(copy_module, limit, value)
+    with pytest.raises(InvalidCopyError, match="more than"):
+        builder.build()
+
+
 Edit = Callable[[dns.message.Message, int], object]
 
 
@@ -153,6 +197,7 @@ def unsign(number: int) -> Edit:
 async def test_transfer_spans_messages(edit: Edit, key: dns.tsig.Key | None) -> None:
     async with serve(TRANSFER, edit, key) as primary:
         assert await primary.transfer() == build(NS, WWW)
+        assert await primary.transfer(build(NS, first=soa(5))) == build(NS, WWW), "a failed IXFR is followed by AXFR"
 
 
 @pytest.mark.parametrize(
@@ -196,7 +241,7 @@ class FakePrimary:
     async def query_serial(self) -> int:
         return self.announced
 
-    async def transfer(self) -> ZoneCopy:
+    async def transfer(self, _base: ZoneCopy | None = None) -> ZoneCopy:
         return build(NS, WWW, first=soa(self.transferred))
 
 
