@@ -29,9 +29,53 @@ nav:
 - Tutorials:
   - getting-started.md
   - tutorials/home-lab.md
-  - tutorials/public-and-internal.md
   - tutorials/ingress.md
+  - tutorials/public-and-internal.md
   - tutorials/move-from-bind.md
+- How-to guides:
+  - Zones and records:
+    - guides/records.md
+    - guides/zones.md
+    - guides/console.md
+    - guides/import.md
+    - guides/history.md
+    - guides/dnssec.md
+  - Automatic records:
+    - guides/endpoints.md
+    - guides/dynamic-updates.md
+    - guides/dhcp.md
+    - guides/dynamic-address.md
+    - guides/gitops.md
+    - guides/terraform.md
+  - Install and operate:
+    - guides/standalone.md
+    - guides/kubernetes.md
+    - guides/backup-and-upgrade.md
+    - guides/troubleshooting.md
+    - guides/monitoring.md
+    - runbooks.md
+  - Name servers:
+    - guides/hosted.md
+    - guides/second-server.md
+    - guides/views.md
+    - guides/secondary-zones.md
+    - guides/catalog-zones.md
+    - guides/routing.md
+    - guides/encrypted-dns.md
+    - guides/name-server.md
+  - Other providers:
+    - guides/cloudflare.md
+    - guides/route53.md
+    - guides/rfc2136.md
+    - guides/webhook.md
+    - guides/external.md
+  - Safeguards:
+    - guides/change-guard.md
+    - guides/ownership.md
+    - guides/withdrawals.md
+  - Migrate:
+    - guides/migrate-from-external-dns.md
+    - guides/migrate-from-go-dns-api.md
 - Concepts:
   - concepts/resources.md
   - concepts/multi-tenancy.md
@@ -39,51 +83,10 @@ nav:
   - architecture.md
   - security.md
   - concepts/comparison.md
-- How-to guides:
-  - Install:
-    - guides/kubernetes.md
-    - guides/standalone.md
-    - guides/console.md
-    - guides/name-server.md
-    - guides/encrypted-dns.md
-  - Providers:
-    - guides/hosted.md
-    - guides/second-server.md
-    - guides/secondary-zones.md
-    - guides/catalog-zones.md
-    - guides/dnssec.md
-    - guides/routing.md
-    - guides/route53.md
-    - guides/cloudflare.md
-    - guides/rfc2136.md
-    - guides/webhook.md
-    - guides/external.md
-  - Records:
-    - guides/endpoints.md
-    - guides/views.md
-    - guides/dynamic-updates.md
-    - guides/dhcp.md
-    - guides/dynamic-address.md
-    - guides/terraform.md
-    - guides/history.md
-    - guides/change-guard.md
-    - guides/ownership.md
-    - guides/withdrawals.md
-    - guides/records.md
-    - guides/zones.md
-    - guides/import.md
-    - guides/migrate-from-external-dns.md
-    - guides/migrate-from-go-dns-api.md
-  - Operate:
-    - guides/gitops.md
-    - guides/monitoring.md
-    - guides/backup-and-upgrade.md
-    - guides/troubleshooting.md
-    - runbooks.md
 - Reference:
+  - reference/cli.md
   - reference/api.md
   - reference/providers.md
-  - reference/cli.md
   - reference/chart.md
   - reference/annotations.md
   - reference/conditions.md

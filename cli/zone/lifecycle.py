@@ -33,7 +33,7 @@ from controllers.providers.hosted.config import BINDING
 from kube.client import Client
 from kube.errors import Forbidden, KubeError, NotFound
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP, group_selector
+from zonemodel.hosted_zone import group_selector
 from zonemodel.name import Fqdn, is_at_or_below
 
 
@@ -335,7 +335,10 @@ async def _default_name_servers(client: Client, request: ZoneRequest, visible: S
             "with --name-server NAME=ADDRESS"
         )
     first: Manifest = {"name": "localhost"} if is_reverse else {"name": f"ns1.{domain}", "addresses": [address[0]]}
-    return [first, *(each for each in await _added_name_servers(client, classes, group) if each["name"] != first["name"])]
+    return [
+        first,
+        *(each for each in await _added_name_servers(client, classes, group) if each["name"] != first["name"]),
+    ]
 
 
 async def _added_name_servers(client: Client, classes: Sequence[ZoneClass], group: str) -> list[Manifest]:
