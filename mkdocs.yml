@@ -14,7 +14,7 @@ not_in_nav: /adr/0*.md
 theme:
   name: material
   font: false
-  features: [content.code.copy, navigation.footer, navigation.tabs, navigation.sections, search.highlight]
+  features: [content.code.copy, navigation.footer, navigation.tabs, navigation.sections]
   palette:
   - {media: "(prefers-color-scheme: light)", scheme: default}
   - {media: "(prefers-color-scheme: dark)", scheme: slate}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+from urllib.parse import urlsplit
 
 from aiohttp import web
 from aiohttp.test_utils import TestServer as AppServer
@@ -34,15 +35,14 @@ async def test_common_searches_lead_to_the_right_page() -> None:
         await playwright.chromium.launch(executable_path=chromium, args=ARGUMENTS) as browser,
     ):
         page = await browser.new_page()
-        page.set_default_timeout(120_000)
+        page.set_default_timeout(60_000)
         await page.goto(str(server.make_url("/index.html")))
         box, first = page.get_by_role("textbox", name="Search"), page.locator(".md-search-result__link").first
         for query in FIRST_RESULTS:
             await box.fill(query)
             await box.press("End")  # The search starts when a key is released.
-            # Each link names the terms that it matched, which tells these results from the previous ones.
-            await first.and_(page.locator(f"[href*='{query.split()[0].lower()}' i][href*='?h=']")).wait_for()
-            found[query] = (
-                str(await first.get_attribute("href")).partition("?")[0].removeprefix(str(server.make_url("/")))
-            )
+            found[query] = urlsplit(await first.get_attribute("href") or "").path.removeprefix("/")
+            await box.clear()
+            await box.press("End")
+            await first.wait_for(state="detached")
     assert found == FIRST_RESULTS
