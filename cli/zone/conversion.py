@@ -156,20 +156,20 @@ async def convert_zone(client: Client, plan: ConversionPlan, timeout_s: float) -
     return await client.get(ZONES, **key)
 
 
-def _is_deferred(obj: Manifest | None) -> bool:
+def _has_reason(obj: Manifest | None, reason: Reason) -> bool:
     condition = find_condition(obj or {}, "Programmed")
     if obj is None or condition is None or not is_current(obj, condition):
         return False
-    return bool(condition.get("reason") == Reason.PROVIDER_CHANGE_DEFERRED)
+    return bool(condition.get("reason") == reason)
 
 
 def _is_staged(record_set: Manifest | None) -> WaitState:
     """Check that the provider has a RecordSet, so that it is part of the first snapshot of the primary zone."""
-    return WaitState(True) if _is_deferred(record_set) else is_served(record_set)
+    return WaitState(True) if _has_reason(record_set, Reason.PROVIDER_CHANGE_DEFERRED) else is_served(record_set)
 
 
 def _is_converted(zone: Manifest | None) -> WaitState:
     state = is_served(zone)
     if state.reached and secondary_status(zone or {}):
         return WaitState(False, "the copy is still served")
-    return replace(state, terminal=True) if _is_deferred(zone) else state
+    return replace(state, terminal=True) if _has_reason(zone, Reason.EXTERNAL_RESOURCE_MISMATCH) else state

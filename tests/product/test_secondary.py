@@ -81,7 +81,8 @@ async def test_secondary_follows_bind_and_is_converted_without_a_gap(
 
         service = {"apiVersion": "v1", "kind": "Service", "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}}
         annotations = {f"{EXTERNAL_DNS}/hostname": f"web.{domain}", f"{EXTERNAL_DNS}/target": "192.0.2.8"}
-        await harness.apply(service | {"metadata": {"name": "web", "annotations": annotations}})
+        metadata = {"namespace": harness.namespace, "name": "web", "annotations": annotations}
+        await harness.client.create(SERVICES, service | {"metadata": metadata})
         status = partial(Cli({"KUBECONFIG": str(product.kubeconfig)}, harness.namespace).ok, "get", "-o", "json")
         await asyncio.to_thread(poll_until, lambda: "secondary zone" in status("endpointrecordsets"), "the refusal")
         assert harness.rcode("web", "A") == "NXDOMAIN"
@@ -142,7 +143,7 @@ async def test_copy_survives_a_restart_and_a_restore_and_then_expires(own_produc
             in (await run_cli(own_product, "describe", "zone", domain, "-n", harness.namespace)).stdout
         )
 
-        assert "printer" in await dns_api("zone", "convert", domain, exit_code=1)
+        assert "ZONEMD" in await dns_api("zone", "convert", domain, exit_code=1)
         await dns_api("zone", "convert", domain, "--accept-losses")
         assert harness.answer("www", "A")
 
@@ -244,7 +245,7 @@ async def test_signed_copy_validates_and_is_not_converted_by_accident(
 
     assert "DS records" in await dns_api("zone", "convert", domain, exit_code=1)
     await harness.client.patch_merge(ZONES, {"spec": {"secondary": None}}, namespace=harness.namespace, name=domain)
-    await harness.until_condition(ZONES, domain, "Programmed", "False", "ProviderChangeDeferred")
+    await harness.until_condition(ZONES, domain, "Programmed", "False", "ExternalResourceMismatch")
     assert "RRSIG" in str(ask(product.dns, "www", "A"))
     await dns_api("zone", "convert", domain, "--accept-losses")
     assert ask(product.dns, "www", "A") == {f"www.{domain}. 300 IN A 192.0.2.9"}

@@ -176,7 +176,7 @@ def _delay_conversion(
     message = f"The last transferred copy is still published. {obstacle} {_FORCE}"
     refusal = "Not published, because the conversion of the zone is incomplete. See the Zone's conditions."
     data = {"secondary": build_status(state).dump()}
-    return Generation(zone, refusal, condition_false(Reason.PROVIDER_CHANGE_DEFERRED, message), data)
+    return Generation(zone, refusal, condition_false(Reason.EXTERNAL_RESOURCE_MISMATCH, message), data)
 
 
 def find_conversion_obstacle(copy: ZoneCopy, items: Iterable[UnitRecordSet], header: ZoneHeader) -> str:
