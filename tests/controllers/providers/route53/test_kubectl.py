@@ -16,6 +16,7 @@ import yaml
 from botocore.config import Config
 from moto.server import ThreadedMotoServer
 
+from tests.cli import test_zone_import as zone_import
 from tests.controllers.providers.route53.fake.server import FakeAws, serving
 from tests.controllers.providers.route53.harness import (
     KEY_ID,
@@ -237,3 +238,17 @@ def test_admission_rejects_invalid_alias_and_adoption_fields(sandbox: Sandbox) -
             "apply", "-f", "-", stdin=yaml.safe_dump(zone(domain=sandbox.domain, adopt=adoption))
         )
         assert "spec.adoption.hostedZoneId" in rejection.stderr
+
+
+@on_fake
+def test_import_adds_aliases_within_the_zone_once_it_exists(sandbox: Sandbox, tmp_path: Path) -> None:
+    sandbox.apply(identity(accountID=sandbox.stack.account), zone_class())
+    (path := tmp_path / f"{sandbox.domain}.yaml").write_text(
+        "'': {type: Route53Provider/ALIAS, value: {type: A, name: www}}\nwww: {type: A, ttl: 60, value: 192.0.2.1}\n"
+    )
+    # The fake has no name servers. A closed port keeps the final comparison, which fails, on this machine.
+    flags = ("--apply", "--strict", "--name=zone", "--timeout=30s", "--verify-server=127.0.0.1:9")
+    result = zone_import.run(path, *flags, "-n", sandbox.namespace, "--kubeconfig", sandbox.stack.product.kubeconfig)
+    assert "2 record sets imported" in result.stderr, result.output
+    target = sandbox.record_sets()[f"{sandbox.domain}.", "A"]["AliasTarget"]
+    assert (target["DNSName"], target["HostedZoneId"]) == (f"www.{sandbox.domain}.", sandbox.zone_id())
