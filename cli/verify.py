@@ -320,7 +320,10 @@ async def verify_zone(
     all_claims = await _list_record_sets(client, zone)
     claims = [claim for claim in all_claims if has_body(claim)]
     skip_reason = "the provider derives its records from spec.options, so the expected values are unknown"
-    warnings = [f"RecordSet {claim.key} is not verified: {skip_reason}" for claim in all_claims if not has_body(claim)]
+    warnings = []
+    if unknown := [str(claim.key) for claim in all_claims if not has_body(claim)]:
+        subject = f"RecordSet {unknown[0]} is" if len(unknown) == 1 else f"RecordSets {format_list(unknown, 3)} are"
+        warnings.append(f"{subject} not verified: {skip_reason}")
     warnings += (
         f"RecordSet {claim.key} has a Route 53 routing policy, so answers from aliases and other writers' members differ"
         for claim in claims

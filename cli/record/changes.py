@@ -46,6 +46,7 @@ if TYPE_CHECKING:
 
 DEFAULT_TTL_S: Final = 300
 REPLACEMENT_TIMEOUT_S: Final = 60
+ALIAS_GRACE_S: Final = 15
 MAX_CONCURRENT_WRITES: Final = 16
 ADDRESSES: Final = (RecordType.A, RecordType.AAAA)
 _INTERCHANGEABLE: Final = frozenset({RecordType.A, RecordType.AAAA, RecordType.CNAME})
@@ -541,7 +542,13 @@ async def wait_for_changes(
     deleted = [each.record.manifest for each in changes if not each.new]
     vacated = {name for each in deleted for name in _claimed_names(each)}
 
-    def check(obj: Manifest | None) -> WaitState:  # A replacement is in conflict until its predecessor is deleted.
+    unresolved: list[Manifest] = []
+
+    def check(obj: Manifest | None) -> WaitState:
+        if obj and _is_unresolved_alias(obj):
+            unresolved.append(obj)
+            return WaitState(True)
+        # A replacement is in conflict until its predecessor is deleted.
         waiting = (
             obj and not vacated.isdisjoint(_claimed_names(obj)) and summarize_status(obj) == Reason.RECORD_SET_CONFLICT
         )
@@ -550,7 +557,14 @@ async def wait_for_changes(
     unserved = await wait_for(
         client, RECORD_SETS, [each.new.manifest for each in changes if each.new], check, timeout_s, on_progress
     )
+    # The target of an alias may have been among the changes. Otherwise it is probably dead, and waiting does not help.
+    unserved += await wait_for(client, RECORD_SETS, unresolved, is_served, min(timeout_s, ALIAS_GRACE_S))
     return unserved or await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)
+
+
+def _is_unresolved_alias(obj: Manifest) -> bool:
+    is_alias = "alias" in obj["spec"].get("options", {})
+    return is_alias and summarize_status(obj) == Reason.PROVIDER_UNAVAILABLE
 
 
 def _claimed_names(obj: Manifest) -> tuple[str, ...]:

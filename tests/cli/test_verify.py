@@ -5,12 +5,16 @@ from __future__ import annotations
 import json
 
 from cli.main import COMMANDS
-from cli.verify import strip_final_dots
+from cli.verify import query_rate_per_s, strip_final_dots
+from controllers.probe.address import parse_server
+from controllers.probe.client import QUERIES_PER_S
+from controllers.probe.prober import ProbePlan
 from controllers.providers.route53.contract import provider_manifest
 from tests.cli.command import Cli
 from tests.cli.conftest import Up
 from tests.cli.manifest import manifest, record_set, to_yaml
 from tests.controllers.probe.reference_servers import blackhole_server
+from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
 
@@ -151,3 +155,11 @@ def test_names_are_printed_without_a_trailing_dot() -> None:
     values = frozenset({'1 svc.example. key9="a. b"', "1 ."})
     assert strip_final_dots(RecordType.HTTPS, values) == {'1 svc.example key9="a. b"', "1 ."}
     assert strip_final_dots(RecordType.TXT, values) == values
+
+
+def test_only_our_own_servers_are_queried_at_full_speed() -> None:
+    delegated = ProbePlan(Fqdn("t.example"))
+    named = ProbePlan(Fqdn("t.example"), name_servers=(parse_server("127.0.0.1"),))
+    hosted, other = "hosted.dns.appthrust.io", "external.dns.appthrust.io"
+    assert query_rate_per_s(hosted, delegated) == query_rate_per_s(other, named) == QUERIES_PER_S
+    assert query_rate_per_s(hosted, named) > QUERIES_PER_S

@@ -97,3 +97,26 @@ def test_plans_show_the_address_of_a_name_server(cli: Cli, up: Up, domain: str) 
     assert resolve(up, name, "A") == ["3600 192.0.2.1", "3600 192.0.2.53"]
     assert diff(cli.ok("zone", "rollback", domain, "--dry-run"), domain) == ["- ns1 3600 A 192.0.2.1"]
     assert diff(cli.ok("record", "delete", name, "A"), domain) == ["- ns1 3600 A 192.0.2.1"]
+
+
+def test_zones_without_name_servers_converge(cli: Cli, up: Up, domain: str, tmp_path: Path) -> None:
+    flags = ("zone", "import", str(tmp_path), "--apply", "--strict", "--with-zone-class", "--timeout=60s")
+    for name in ("a", "b"):
+        (tmp_path / f"{name}.{domain}.yaml").write_text("www: {type: A, ttl: 60, value: 192.0.2.1}")
+    (tmp_path / f"c.{domain}.yaml").write_text("www: {type: A, value: 192.0.2.1}")
+    assert cli.run(*flags).code == 3  # The last zone lacks a TTL, so not even the first is written.
+    assert cli.object("zones")["items"] == []
+    cli.ok(*flags, "--default-ttl=600")
+    assert resolve(up, f"www.c.{domain}", "A") == ["600 192.0.2.1"]
+    assert diff(cli.ok(*flags, "--default-ttl=600", "--prune"), domain) == []
+    cli.ok(*flags, f"--origin=a.{domain}", "--name-server=ns.example.net")
+    assert resolve(up, f"a.{domain}", "NS") == ["3600 ns.example.net."]
+
+
+def test_dead_alias_does_not_use_up_the_timeout(
+    up: Up, domain: str, run_import: Import, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("cli.record.changes.ALIAS_GRACE_S", 2)
+    result = run_import("www A 192.0.2.1, @ ALIAS absent", "--timeout=1h")
+    assert (result.code, f"apex-a.{domain}" in result.stderr) == (1, True), result
+    assert resolve(up, f"www.{domain}", "A") == ["300 192.0.2.1"]

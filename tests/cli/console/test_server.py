@@ -211,3 +211,23 @@ async def test_owner_can_evict_and_lift(url: str, cli: Cli, namespace: str, serv
         text = (await session.send(path, form | {"lift": ""}))[1]
         assert "Lifted" in text
         assert "Lift the eviction" not in text
+
+
+async def test_alias_comment_and_warnings(url: str, cli: Cli, namespace: str, served_zone: str) -> None:
+    await asyncio.to_thread(cli.ok, "record", "add", f"www.{served_zone}", "A", "192.0.2.1")
+    path = f"/zones/{namespace}/zone/record"
+    async with sign_in(url) as session:
+
+        async def save(form: dict[str, str]) -> str:
+            _, plan = await session.send(path, form)
+            return (await session.send(path, form | {"confirm": form_value(plan, "confirm")}))[1]
+
+        assert "home &lt;page&gt;" in await save({"type": "ALIAS", "values": "www", "comment": "home <page>"})
+        key = f"{namespace}/apex-a.zone"
+        _, page = await session.send(f"{path}?key={key}")
+        assert form_value(page, "type") == "ALIAS"
+        await save({"key": key, "version": form_value(page, "version"), "values": "www", "comment": ""})
+        _, plan = await session.send(path, {"type": "TXT", "values": "v=spf1 a\nv=spf1 mx"})
+        assert "several SPF policies" in plan
+    listed = await asyncio.to_thread(cli.ok, "record", "list", served_zone, "ALIAS")
+    assert (listed.count(f"alias www.{served_zone}."), listed.count("; home <page>")) == (2, 1)
