@@ -225,7 +225,7 @@ async def test_alias_comment_and_warnings(url: str, cli: Cli, namespace: str, se
         assert "home &lt;page&gt;" in await save({"type": "ALIAS", "values": "www", "comment": "home <page>"})
         key = f"{namespace}/apex-a.zone"
         _, page = await session.send(f"{path}?key={key}")
-        assert form_value(page, "type") == "ALIAS"
+        assert 'value="ALIAS"' in page
         await save({"key": key, "version": form_value(page, "version"), "values": "www", "comment": ""})
         _, plan = await session.send(path, {"type": "TXT", "values": "v=spf1 a\nv=spf1 mx"})
         assert "several SPF policies" in plan

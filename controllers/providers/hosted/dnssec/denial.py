@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from dns.rdatatype import RdataType
 from dns.rdtypes.util import Bitmap
 
-from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, owner_fqdn, to_wire
+from zonemodel.name import APEX, Fqdn, OwnerName, ancestors, label_octets, owner_fqdn, to_wire
 from zonemodel.rdtype import NS, NSEC, NSEC3, RRSIG
 
 NSEC3_PARAMETERS: Final = b"\x01\x00\x00\x00\x00"
@@ -124,7 +124,8 @@ class NsecChain(DenialChain):
         # Labels are compared from the right, and a shorter one sorts first (RFC 4034 section 6.1).
         if name == APEX:
             return ""
-        return "\0".join(reversed(name.split(".")))
+        # Escapes do not sort like the octets that they stand for, but hexadecimal digits do.
+        return "\0".join([label_octets(label).hex() for label in reversed(name.split("."))])
 
     def _owner(self, link: Link) -> str:
         return link.name

@@ -13,6 +13,7 @@ import dns.rdata
 import dns.rrset
 import pytest
 
+from controllers.providers.hosted.dnssec.denial import NsecChain
 from controllers.providers.hosted.dnssec.keys import (
     KeyRing,
     load_private_key,
@@ -188,3 +189,12 @@ async def test_only_small_edits_are_signed_on_the_event_loop(monkeypatch: pytest
     await signer.sign(entries(*map(str, range(101))), NOW)
     await signer.sign(entries("www"), signer.refresh_s)
     assert on_loop == [True, False, False]
+
+
+def test_nsec_chain_orders_escaped_names_by_their_octets() -> None:
+    labels = ["a", "a\\000", "a\\032b", "a-b", "a\\046b", "a_", "az", "a\\255"]
+    names = ["@", *(f"{label}._ipp._tcp" for label in labels)]
+    origin = dns.name.from_text("t.example")
+    records = NsecChain(Fqdn("t.example"), lambda _: {rdtype.TXT}).update(names)
+    successors = [dns.name.from_wire(records[name] or b"", 0)[0] for name in names[:-1]]
+    assert successors == sorted(dns.name.from_text(name, origin) for name in names[1:])
