@@ -185,9 +185,8 @@ async def wait_unless_blocked(
     try:
         await asyncio.wait((served, blocked), return_when=asyncio.FIRST_COMPLETED)
         if not served.done() and (message := blocked.result()):
-            reason = message.partition(" To confirm")[0]
             command = f"dns-api zone confirm {ObjectKey.parse(zone)}"
-            raise CommandError(f"the {operation} is saved but needs confirmation\n  {reason}\n  run `{command}`")
+            raise CommandError(f"the {operation} is saved but needs confirmation; run `{command}`\n  {message}")
         if problems := await served:
             discarded = await discard_rejected(client, written) if discard else []
             if discarded and len(written) > len(discarded):
