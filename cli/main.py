@@ -110,6 +110,11 @@ def _completion_args() -> list[str]:
     return line.split()[1:] if "_DNS_API_COMPLETE" in os.environ else []
 
 
+def _find_subcommand(args: list[str], command_name: str) -> str:
+    """Return the argument after the command, or "" if there is none or an option comes first."""
+    return args[1] if len(args) > 1 and args[0] == command_name else ""
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
     """Run the CLI. `arguments` defaults to `sys.argv[1:]`."""
     if os.getpid() == 1:  # PID 1 ignores signals that have no handler.
@@ -119,12 +124,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
         atexit.register(gc.freeze)
     args = list(sys.argv[1:] if arguments is None else arguments)
     command_name = next((arg for arg in args or _completion_args() if not arg.startswith("-")), "")
-    subcommand = args[1] if args[:1] == [command_name] and len(args) > 1 else ""
     try:
         with exit_on_missing_extra(f"dns-api {command_name}", COMMAND_EXTRAS.get(command_name)):
             if arguments is None and command_name in QUICK_COMMANDS:
                 prepare_quick_command(command_name)
-            build_app(command_name, subcommand)(args, prog_name="dns-api")
+            build_app(command_name, _find_subcommand(args, command_name))(args, prog_name="dns-api")
     except KeyboardInterrupt:  # The command has not installed its own signal handlers.
         raise SystemExit(EXIT_INTERRUPTED) from None
     except OSError as error:

@@ -112,6 +112,14 @@ def _parse_spec_managers(entries: list[dict[str, Any]], spec: Any) -> SpecManage
     return _intern(tuple([(manager, fields) for _, manager, fields in latest]))
 
 
+def _parse_owner_uids(metadata: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(owner["uid"] for owner in metadata.get("ownerReferences") or ())
+
+
+def _has_apply_manager(entries: list[dict[str, Any]]) -> bool:
+    return any(entry.get("operation") == "Apply" for entry in entries)
+
+
 def _list_owned_fields(owned: Mapping[str, Any], spec: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the fields of `spec` in which a manager owns a value. A client can list any number of others."""
     fields = []
@@ -181,9 +189,9 @@ class ObjectMeta:
             finalizers=tuple(get("finalizers") or ()),
             deletion_timestamp=get("deletionTimestamp"),
             creation_timestamp=get("creationTimestamp") or "",
-            owner_uids=tuple(owner["uid"] for owner in get("ownerReferences") or ()),
+            owner_uids=_parse_owner_uids(metadata),
             spec_managers=_parse_spec_managers(managed_fields, obj.get("spec") or {}),
-            is_applied=any(entry.get("operation") == "Apply" for entry in managed_fields),
+            is_applied=_has_apply_manager(managed_fields),
         )
 
     @property
