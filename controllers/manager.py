@@ -36,7 +36,7 @@ from controllers.core.webhook.server import WebhookConfig, WebhookServer
 from controllers.core.withdrawal.informer import WithdrawalInformers
 from controllers.core.zoneunit.controller import CoreReconciler
 from controllers.core.zoneunit.dry_run import find_rejection
-from controllers.core.zoneunit.inputs import ZONE_INDEX, CoreInformers, zone_key_of
+from controllers.core.zoneunit.inputs import ZONE_INDEX, CoreInformers
 from controllers.core.zoneunit.metrics import UnprogrammedMetrics
 from controllers.providers.registration import EnabledProvider, ProviderContext
 from controllers.providers.shared.context import SharedInformers
@@ -98,7 +98,6 @@ READ_ERROR_POLL_S: Final = 2.0
 
 def build_update_gateway(client: Client, core: CoreInformers, namespace: str) -> UpdateGateway:
     """Connect an update gateway to the core rules. Call this before starting the informers."""
-    core.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
     context = UpdateContext(
         client=client,
         zones=core.zones,

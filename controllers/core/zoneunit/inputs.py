@@ -164,6 +164,7 @@ class CoreInformers:
 
     def register_indexes(self) -> None:
         """Add the lookup indexes. Call this before starting the informers."""
+        self.record_sets.add_index(ZONE_INDEX, lambda claim: (zone_key_of(claim),))
         self.zone_units.add_index(ZONE_INDEX, lambda unit: (unit.spec.zone.ref.key,))
         self.zone_units.add_index(DOMAIN_INDEX, lambda unit: domain_keys(unit.spec.zone.domain_name))
         self.zones.add_index(DOMAIN_INDEX, lambda zone: domain_keys(zone.spec.domain_name))
