@@ -12,10 +12,10 @@ from tests.interop.check_external_dns import find_binary
 from tools.process import ROOT
 
 
-def run_suite(provider: str, **environment: str) -> None:
+def run_suite(selection: str, **environment: str) -> None:
     # The namespace frees the fixed port of external-dns, and keeps the servers from reaching the network.
     command = ["tools/with-netns", sys.executable, "-m", "pytest", "-q", "--tb=short", "--show-capture=no"]
-    command += ["tests/conformance", "-m", "", "-k", provider]
+    command += ["tests/conformance", "-m", "", "-k", selection]
     subprocess.check_call(command, cwd=ROOT, env=os.environ | environment)
 
 
@@ -27,4 +27,6 @@ def test_rfc2136(server: str) -> None:
 @pytest.mark.timeout(5400)
 @pytest.mark.parametrize("service", ["powerdns", "route53", "route53-private"])
 def test_webhook(service: str) -> None:
-    run_suite("webhook", DNS_API_WEBHOOK_SERVICE=service, DNS_API_EXTERNAL_DNS=str(find_binary()))
+    # moto 5.2 claims that a deleted record set "already exists" if it is created again unchanged, as a rollback does.
+    selection = "webhook" if service == "powerdns" else "webhook and not rolled_back"
+    run_suite(selection, DNS_API_WEBHOOK_SERVICE=service, DNS_API_EXTERNAL_DNS=str(find_binary()))
