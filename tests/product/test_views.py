@@ -22,6 +22,7 @@ from kube.config import connect
 from kube.objects import ResourceRef
 from tests.cli.command import Cli
 from tests.cli.console.test_server import sign_in
+from tests.product.claim import PROVIDER, manifest
 from tests.product.product import READY, START_S, Product
 from tests.server.client import DnsClient
 from tools.polling import TIMEOUT_S, poll_until
@@ -191,3 +192,41 @@ def test_zone_waits_for_the_servers_of_its_own_group(views: Views) -> None:
     poll_until(lambda: bool(re.search(r"ProviderUnavailable .* absent", views.cli.ok("zone", "list"))), "the status")
     views.cli.ok("zone", "delete", f"{DOMAIN}-absent")
     views.cli.ok("verify", "internal")
+
+
+def test_tenant_cannot_take_over_a_name_in_another_view(views: Views) -> None:
+    cli, domain = views.cli, "shared.test"
+
+    def apply(namespace: str, kind: str, name: str, spec: dict[str, Any]) -> None:
+        cli.ok("apply", "-n", namespace, "-f", "-", stdin=json.dumps(manifest(kind, name, spec)))
+
+    def record(zone: str, address: str) -> dict[str, Any]:
+        zone_ref, body = {"namespace": "default", "name": zone}, {"addresses": [address]}
+        return {"zoneRef": zone_ref, "provider": PROVIDER, "name": "shop", "type": "A", "ttl": 60, "a": body}
+
+    def is_served_inside(address: str) -> bool:
+        query = dns.message.make_query(f"shop.{domain}", "A")
+        return address in str(dns.query.udp(query, views.inside.host, TIMEOUT_S, views.inside.port).answer)
+
+    for name in ("victim", "attacker"):
+        cli.ok(
+            "apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+        )
+    selector = {"matchExpressions": [{"key": "kubernetes.io/metadata.name", "operator": "Exists"}]}
+    grant = {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": "shop"}, "types": ["A"]}]}
+    common = {"domainName": domain, "provider": PROVIDER, "allowedRecordSets": [grant]}
+    apply("default", "Zone", "outer", common | {"zoneClassRef": {"name": "public"}})
+    apply("victim", "RecordSet", "shop", record("outer", "203.0.113.1"))
+    cli.ok("wait", "recordset/shop", "-n", "victim")
+    parameters = {"nameServers": [{"name": "ns.example.net"}], "serverGroup": "internal"}
+    controller = f"{PROVIDER['name']}/controller"
+    apply(
+        "default", "ZoneClass", "inner", {"provider": PROVIDER, "controllerName": controller, "parameters": parameters}
+    )
+    apply("default", "Zone", "inner", common | {"zoneClassRef": {"name": "inner"}, "include": {"name": "outer"}})
+    poll_until(lambda: is_served_inside("203.0.113.1"), "the included record")
+
+    apply("attacker", "RecordSet", "shop", record("inner", "203.0.113.66"))
+    cli.ok("wait", "recordset/shop", "-n", "attacker", "--for=condition=Accepted=False")
+    apply("victim", "RecordSet", "shop", record("outer", "203.0.113.2"))
+    poll_until(lambda: is_served_inside("203.0.113.2"), "the victim's change")
