@@ -272,9 +272,12 @@ class ZoneSigner:
         return due
 
     def _signatures_of_unchanged_rrsets(self, name: str, previous: _PreviousZone) -> list[bytes]:
-        if previous:
-            # The SOA's signature is renewed only with a new snapshot, so something must change after a clock jump.
-            if name == APEX and self.config.clock_margin.until_s is not None:
+        # Only the first update of a signer has a previous zone. A restart or a change of keys or clock creates a signer.
+        is_first_update = bool(previous)
+        if is_first_update:
+            # The SOA is signed only when a new snapshot is written. New signatures at the apex force one.
+            clock_has_jumped = self.config.clock_margin.until_s is not None
+            if name == APEX and clock_has_jumped:
                 return []
             owner = self._wire_name(name)
             signatures = previous.get((owner, RRSIG), Records(0, ())).rdatas

@@ -435,12 +435,16 @@ class SnapshotPublisher:
 
         existing, discarded_serial = view.manifest, None
         if existing is not None:
-            discarded_serial = self._serials.discarded_serial(existing, recovered=history.generation is None)
+            # After a restart, the manifest may come from a backup that lacks later serials.
+            is_unverified = history.generation is None
+            discarded_serial = self._serials.discarded_serial(existing, is_unverified=is_unverified)
         commit = _Commit(main, layout, signing, history, existing, view.replaced_manifest, discarded_serial)
         if existing is not None and not commit.is_needed:
             history.record_manifest(existing.meta, existing.spec.serial)
-            if history.entries is not None:
-                history.entries = layout.entries  # They are equal, and identical entries are cheaper to compare.
+            # Replace an equal copy, because the next comparison of one object with itself is free.
+            has_equal_copy = history.entries is not None
+            if has_equal_copy:
+                history.entries = layout.entries
             return existing
 
         plan = self._plan_manifest(commit, view.group)

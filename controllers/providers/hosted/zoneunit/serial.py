@@ -56,13 +56,16 @@ class SerialAllocator:
     def offset(self, serial: int, previous_offset: int | None) -> int | None:
         """Return `spec.serialOffset`, which keeps Unix time plus the offset ahead of the serials that follow."""
         offset = _lead(serial, self._now_s())
-        has_jumped = MAX_SERIAL_LEAD_S < _lead(offset, previous_offset or 0) <= MAX_INCREMENT
+        growth = _lead(offset, previous_offset or 0)
+        # Offsets wrap around like serials, so a growth above MAX_INCREMENT is a decrease. The old offset then still
+        # suffices, as it does after the small growth that a burst of edits causes.
+        has_jumped = MAX_SERIAL_LEAD_S < growth <= MAX_INCREMENT
         return offset if has_jumped else previous_offset
 
-    def discarded_serial(self, manifest: ManifestObject, *, recovered: bool) -> int | None:
+    def discarded_serial(self, manifest: ManifestObject, *, is_unverified: bool) -> int | None:
         """Return the highest serial that a restore may have discarded, or None if `spec.serial` can stay.
 
-        `recovered` means that this manager has neither written nor verified the manifest.
+        `is_unverified` means that this manager has neither written nor verified the manifest.
         """
         spec = manifest.spec
         if spec.serial is None:
@@ -72,7 +75,7 @@ class SerialAllocator:
         # If they lost their caches too, a restore looks like a restart, and only secondaries know the later serials.
         # Assume that the zone has changed once a second.
         has_secondaries = spec.transfer is not None and bool(spec.transfer.allow)
-        if recovered and has_secondaries:
+        if is_unverified and has_secondaries:
             used += [spec.serial, self._now_s() + (spec.serial_offset or 0)]
 
         leads = [_lead(serial, spec.serial) for serial in used]
@@ -89,7 +92,8 @@ class SerialAllocator:
         """Drop the oldest entries until reaching one that is still ahead of the clock."""
         while self._newest:
             domain, serial = next(iter(self._newest.items()))
-            if next_serial(serial, now_s) != now_s % SERIAL_MODULUS:
+            clock_has_passed = is_ahead(now_s, serial)
+            if not clock_has_passed:
                 return
             del self._newest[domain]
 

@@ -109,7 +109,7 @@ class Lifecycle:
             return Requeue(delay.retry_after_s)
 
     async def _run(self, view: ZoneUnitView, main: ZoneUnit, access: Access, schedule: _Schedule) -> Requeue | None:
-        schedule.inputs = None
+        schedule.inputs = None  # If this run fails, the next one must not be skipped as unchanged.
         request = main.meta.annotations.get(RECONCILE_REQUEST)
         if request != schedule.request:
             schedule.request = request
@@ -118,7 +118,7 @@ class Lifecycle:
         steps = self._create_steps(view, main, access, schedule)
         health_revision = schedule.health.revision  # A change during the requests below needs another reconcile.
         report = await (steps.finalize() if main.deleting else steps.sync())
-        if report is None:
+        if report is None:  # Finalization is complete.
             await self._remove_finalizers(view)
             return None
         await steps.store.report(report.accepted, report.programmed, report.results)

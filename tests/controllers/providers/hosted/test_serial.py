@@ -85,7 +85,7 @@ PUBLISHED = "sha256:" + "0" * 64
 )
 def test_rejection_reveals_a_discarded_serial(changes: dict[str, Any], discarded: int | None) -> None:
     rejection = report("ns", "later", state="Rejected") | {"serial": 50} | changes
-    assert SerialAllocator(Clock()).discarded_serial(manifest(rejection, serial=10), recovered=False) == discarded
+    assert SerialAllocator(Clock()).discarded_serial(manifest(rejection, serial=10), is_unverified=False) == discarded
 
 
 @pytest.mark.parametrize(
@@ -103,7 +103,7 @@ def test_secondaries_may_know_serials_from_before_a_restart(
     recovered: bool, spec: dict[str, Any], discarded: int | None
 ) -> None:
     found = manifest(**{"serial": START_S - 60, "transfer": {"allow": ["192.0.2.1"]}, **spec})
-    assert SerialAllocator(Clock()).discarded_serial(found, recovered=recovered) == discarded
+    assert SerialAllocator(Clock()).discarded_serial(found, is_unverified=recovered) == discarded
 
 
 @pytest.mark.parametrize(
