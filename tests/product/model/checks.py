@@ -74,6 +74,8 @@ def assert_served(up: Installation, zone: Zone) -> None:
 
 def assert_shown(output: str, before: Zone, after: Zone) -> None:
     shown, served = Diff.shown_in(output), Diff.between(before.served, after.served)
+    # An import can reset the name servers that `zone set` changed. They are not among the model's records.
+    shown = Diff(*({line for line in part if not re.match(rf"{re.escape(DOMAIN)} \d+ NS ", line)} for part in shown))
     assert shown == served, f"the command showed {shown}, but the change is {served}"
 
 
