@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from cli.api.conditions import WaitState
 from cli.api.connection import CommandError
-from cli.api.installation import NAME_SERVER_ADDRESS, NAME_SERVER_LABEL, find_up_address, installed_name
+from cli.api.installation import NAME_SERVER_ADDRESS, NAME_SERVER_LABEL, installed_name
 from cli.doctor.rbac import DEPLOYMENTS
 from cli.record.changes import wait_for
 from controllers.api.group import ENDPOINT_SLICES, SECRETS
@@ -102,7 +102,8 @@ async def issue_credential(client: Client, server: NewServer, namespace: str, *,
     """Create a server's credential. `rotate` revokes an existing one. Raises CommandError or KubeError."""
     await _require_free_name(client, server, namespace, rotate=rotate)
     secret = _build_secret(server, namespace)
-    if await find_up_address(client) is None:
+    is_embedded_api = str((await client.get_raw("/version")).get("gitVersion")).endswith("+dns-api")
+    if not is_embedded_api:
         return await _issue_in_cluster(client, server, secret)
 
     token = generate_token(server.name)
