@@ -4,7 +4,6 @@ from pathlib import Path
 from zonemodel.name import WireName
 
 NodeRRsets = list[tuple[int, int, tuple[bytes, ...]]]
-Event = tuple[int | None, bytes, tuple[str, int, int, int], tuple[int, int, bytes] | None, bytes, int]
 
 STUBS: str
 Loaded = tuple[BulkZone, list[WireName]]
@@ -88,18 +87,52 @@ class Limiter:
     def is_limited(self, address: str, reply: bytes) -> bool: ...
     def should_slip(self) -> bool: ...
     def __len__(self) -> int: ...
-    def counts(self) -> tuple[int, int]: ...
+    dropped: int
+    slipped: int
+
+class UdpEvent:
+    observer: int | None
+    packet: bytes
+    peer: tuple[str, int, int, int]
+    pktinfo: tuple[int, int, bytes] | None
+    reply: bytes
+    time_ns: int
+
+class WorkerCounts:
+    by_rcode: list[int]
+    duration_buckets: list[int]
+    busy_ns: int
+    dropped: int
+    errors: int
+    proxy_errors: int
+    shed: int
+    unobserved: list[int]
 
 class Worker:
     def fileno(self) -> int: ...
-    def take_events(self, limit: int) -> list[Event]: ...
-    def take_counts(self) -> tuple[list[int], list[int], int, int, int, int, tuple[int, list[int]]]: ...
+    def take_events(self, limit: int) -> list[UdpEvent]: ...
+    def take_counts(self) -> WorkerCounts: ...
     def stop(self) -> None: ...
+
+class TcpExchange:
+    client: tuple[str, int]
+    query: bytes
+    response: bytes
+
+class TcpConnection:
+    fd: int
+    received: bytes
+    unsent: bytes
+
+class TcpActivity:
+    rcodes: bytes
+    busy_s: float
+    closed_connections: int
+    exchanges: list[TcpExchange]
+    accept_error: str | None
 
 class Acceptor:
     def __new__(cls, socket: int) -> Acceptor: ...
     def fileno(self) -> int: ...
-    def poll(
-        self, tables: Tables, room: int, observed: bool
-    ) -> tuple[tuple[bytes, float, int, list[tuple[tuple[str, int], bytes, bytes]]], str | None]: ...
-    def take_handovers(self, everything: bool) -> list[tuple[int, bytes, bytes]]: ...
+    def poll(self, tables: Tables, room: int, observed: bool) -> TcpActivity: ...
+    def take_handovers(self, everything: bool) -> list[TcpConnection]: ...

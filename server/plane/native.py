@@ -54,11 +54,11 @@ class NativeRateLimiter(ResponseRateLimiter):
 
     @property
     def dropped(self) -> int:
-        return self.native.counts()[0]
+        return self.native.dropped
 
     @property
     def slipped(self) -> int:
-        return self.native.counts()[1]
+        return self.native.slipped
 
     def tick(self) -> None:
         self.native.tick()
@@ -171,16 +171,17 @@ class NativeUdpListener(WildcardUdpListener):
         if self._worker is None:
             return
         counters = self._context.counters
-        by_rcode, durations, busy_ns, dropped, errors, proxy_errors, (shed, unobserved) = self._worker.take_counts()
+        counts = self._worker.take_counts()
+        by_rcode = counts.by_rcode
         counters.udp[: len(by_rcode)] = map(add, counters.udp, by_rcode)
         histogram = counters.durations[Transport.UDP]
-        histogram.buckets[:] = map(add, histogram.buckets, durations)
-        histogram.sum_s += busy_ns / _NS_PER_S
-        counters.dropped += dropped
-        counters.udp_errors += errors
-        counters.udp_shed += shed
-        counters.proxy_errors += proxy_errors
-        for observer, count in zip(self._context.observers, unobserved, strict=True):
+        histogram.buckets[:] = map(add, histogram.buckets, counts.duration_buckets)
+        histogram.sum_s += counts.busy_ns / _NS_PER_S
+        counters.dropped += counts.dropped
+        counters.udp_errors += counts.errors
+        counters.udp_shed += counts.shed
+        counters.proxy_errors += counts.proxy_errors
+        for observer, count in zip(self._context.observers, counts.unobserved, strict=True):
             observer.dropped += count
 
     def _process_batch(self, limit: int, timeout_s: float = inf) -> None:
@@ -190,12 +191,13 @@ class NativeUdpListener(WildcardUdpListener):
                 return
             if self._worker is None or not (events := self._worker.take_events(_EVENT_BATCH_SIZE)):
                 return
-            for observer, packet, peer, pktinfo, reply, time_ns in events:
-                if observer is None:
-                    self._handle_miss(packet, peer, pktinfo)
+            for event in events:
+                if event.observer is None:
+                    self._handle_miss(event.packet, event.peer, event.pktinfo)
                 else:
-                    exchange = Exchange(Transport.UDP, peer[:2], self._address, packet, reply or None, time_ns)
-                    self._context.observers[observer].record(exchange)
+                    client, reply = event.peer[:2], event.reply or None
+                    exchange = Exchange(Transport.UDP, client, self._address, event.packet, reply, event.time_ns)
+                    self._context.observers[event.observer].record(exchange)
             if len(events) < _EVENT_BATCH_SIZE:
                 self._update_counts.clear()
             if self._parsed_update and timeout_s < inf:  # Yield early, because forged sources evade the update limit.

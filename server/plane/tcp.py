@@ -58,17 +58,18 @@ class NativeTcpListener(TcpListener):
             return
         context, counters = self._context, self._context.counters
         room = max(0, min(context.connection_limiter.room - len(self._handovers), _MAX_NATIVE_CONNECTIONS))
-        (rcodes, busy_s, closed, exchanges), error = self._acceptor.poll(self._tables, room, bool(context.observers))
-        counters.tcp_opened += closed
+        activity = self._acceptor.poll(self._tables, room, bool(context.observers))
+        counters.tcp_opened += activity.closed_connections
+        rcodes = activity.rcodes
         for rcode in rcodes:
             counters.tcp[rcode] += 1
         if rcodes:
-            counters.durations[Transport.TCP].add(busy_s / len(rcodes), len(rcodes))
-        for client, query, reply in exchanges:
+            counters.durations[Transport.TCP].add(activity.busy_s / len(rcodes), len(rcodes))
+        for each in activity.exchanges:
             for observer in context.observers:
-                observer.observe(Exchange(Transport.TCP, client, self._address, query, reply))
-        if error and self._loop.remove_reader(self._acceptor.fileno()):
-            log.warning("Cannot accept TCP connections; retrying.", error=error)
+                observer.observe(Exchange(Transport.TCP, each.client, self._address, each.query, each.response))
+        if activity.accept_error and self._loop.remove_reader(self._acceptor.fileno()):
+            log.warning("Cannot accept TCP connections; retrying.", error=activity.accept_error)
             self._loop.call_later(_ACCEPT_RETRY_S, self._resume)
         self._take_over(everything=False)
         if not self._has_timer:
@@ -80,8 +81,8 @@ class NativeTcpListener(TcpListener):
         self._take_over(everything=True)
 
     def _take_over(self, *, everything: bool) -> None:
-        for fd, received, unsent in self._acceptor.take_handovers(everything) if self._acceptor else ():
-            task = self._loop.create_task(self._connect(socket.socket(fileno=fd), received, unsent))
+        for each in self._acceptor.take_handovers(everything) if self._acceptor else ():
+            task = self._loop.create_task(self._connect(socket.socket(fileno=each.fd), each.received, each.unsent))
             self._handovers.add(task)
             task.add_done_callback(self._handovers.discard)
 

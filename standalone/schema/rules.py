@@ -153,15 +153,7 @@ def evaluate_rules(tree: RuleNode, value: Any, old: Any, path: FieldPath | None 
     if value is None or (unchanged and not tree.has_transition_rules):
         return
     rules = [rule for rule in tree.rules if not _can_skip(rule, value, old, unchanged=unchanged)]
-    if rules and tree.environment:
-        reads_old = any(rule.is_transition for rule in rules)
-        bindings = tree.environment.bind({"self": value, "oldSelf": old if reads_old else None})
-        for rule in rules:
-            result = bindings if isinstance(bindings, CelFailure) else rule.expression.evaluate(bindings)
-            if result is not True:
-                detail = f"{rule.message} ({result.reason})" if isinstance(result, CelFailure) else rule.message
-                shown = Omitted.OMITTED if isinstance(value, dict | list) else value
-                yield invalid(format_path_with_keys(path), shown, detail)
+    yield from _find_failed_rules(rules, tree, value, old, path)
     node = tree.node
     if isinstance(value, dict):
         for name, member in value.items():
@@ -174,6 +166,21 @@ def evaluate_rules(tree: RuleNode, value: Any, old: Any, path: FieldPath | None 
             for index, item in enumerate(value):
                 old_item = previous[index] if previous else ABSENT
                 yield from evaluate_rules(tree.children[node.items], item, old_item, FieldPath(path, index))
+
+
+def _find_failed_rules(
+    rules: list[CompiledRule], tree: RuleNode, value: Any, old: Any, path: FieldPath | None
+) -> Iterator[FieldError]:
+    if not rules or not tree.environment:
+        return
+    reads_old = any(rule.is_transition for rule in rules)
+    bindings = tree.environment.bind({"self": value, "oldSelf": old if reads_old else None})
+    for rule in rules:
+        result = bindings if isinstance(bindings, CelFailure) else rule.expression.evaluate(bindings)
+        if result is not True:
+            detail = f"{rule.message} ({result.reason})" if isinstance(result, CelFailure) else rule.message
+            shown = Omitted.OMITTED if isinstance(value, dict | list) else value
+            yield invalid(format_path_with_keys(path), shown, detail)
 
 
 def _can_skip(rule: CompiledRule, value: Any, old: Any, *, unchanged: bool) -> bool:

@@ -16,9 +16,9 @@ mod _native {
     #[pymodule_export]
     use crate::ffi::bulk::{read_records, BulkZone, BulkZoneBuilder, ZoneWeights};
     #[pymodule_export]
-    use crate::ffi::serve::{Limiter, Tables, Worker};
+    use crate::ffi::serve::{Limiter, Tables, UdpEvent, Worker, WorkerCounts};
     #[pymodule_export]
-    use crate::ffi::tcp::Acceptor;
+    use crate::ffi::tcp::{Acceptor, TcpActivity, TcpConnection, TcpExchange};
     #[pymodule_export]
     use crate::ffi::transfer::MessageWriter;
 

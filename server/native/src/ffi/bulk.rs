@@ -15,7 +15,7 @@ use crate::table::nodes::{put_rrset, Node, RRset};
 use crate::table::rcu::lock;
 use crate::table::weights::{Variant, WeightedSet, Weights};
 use crate::table::zone::{Editor, Zone};
-use crate::zonefile::{self, message, snapshot, OwnedRecord, Record, SYNTHESIZED};
+use crate::zonefile::{self, message, snapshot, OwnedRecord, Record, Source, Ttls};
 
 /// An immutable version of a zone in native memory.
 #[pyclass(frozen)]
@@ -50,6 +50,20 @@ fn encode_rrsets(owner: &[u8], mut rrsets: NodeRRsets<'_>) -> PyResult<Vec<u8>> 
     Ok(data)
 }
 
+/// Calls the Python parser of one zone file entry. Records and default TTLs cross the boundary as plain tuples.
+fn parse_in_python(
+    parse_entry: &Bound<'_, PyAny>,
+    entry: &[u8],
+    origin: Option<&[u8]>,
+    ttls: Ttls,
+) -> PyResult<(Vec<OwnedRecord>, Ttls)> {
+    let defaults = (ttls.directive_s, ttls.last_explicit_s, ttls.soa_minimum_s);
+    let (records, (directive_s, last_explicit_s, soa_minimum_s)): (Vec<_>, _) =
+        parse_entry.call1((entry, origin, defaults))?.extract()?;
+    let records = records.into_iter().map(|(owner, rdtype, ttl_s, rdata)| OwnedRecord { owner, rdtype, ttl_s, rdata });
+    Ok((records.collect(), Ttls { directive_s, last_explicit_s, soa_minimum_s }))
+}
+
 /// Reads up to `count` records of a message, stopping at an uncommon one. Also returns the next position.
 #[pyfunction]
 pub fn read_records<'py>(
@@ -62,7 +76,7 @@ pub fn read_records<'py>(
         let mut record = OwnedRecord::default();
         let records = (0..count).map_while(|_| {
             pos = message::read_record(packet, pos, &mut record)?;
-            Some((PyBytes::new(py, &record.0), record.1, record.2, PyBytes::new(py, &record.3)))
+            Some((PyBytes::new(py, &record.owner), record.rdtype, record.ttl_s, PyBytes::new(py, &record.rdata)))
         });
         Ok((records.collect(), pos))
     })
@@ -80,7 +94,7 @@ impl BulkZone {
             None => None,
         };
         let fallback = move |entry: &[u8], origin: Option<&[u8]>, ttls| {
-            Python::attach(|py| parse_entry.call1(py, (entry, origin, ttls)).ok()?.extract(py).ok())
+            Python::attach(|py| parse_in_python(parse_entry.bind(py), entry, origin, ttls).ok())
         };
         let read = || {
             let mut builder = ZoneBuilder::new();
@@ -191,7 +205,7 @@ impl BulkZoneBuilder {
     /// Adds RRsets from snapshot JSON lines. Returns the lines that Python must parse.
     fn add_lines<'a>(&self, py: Python<'_>, text: &'a [u8]) -> Vec<&'a [u8]> {
         let needs_python = |line: &&[u8]| {
-            let Some((owner, rdtype, ttl_s, rdatas)) = snapshot::read_line(line, &self.origin) else {
+            let Some(snapshot::RRset { owner, rdtype, ttl_s, rdatas }) = snapshot::read_line(line, &self.origin) else {
                 return !line.is_empty();
             };
             self.add(&owner, rdtype, ttl_s, rdatas.iter().map(Vec::as_slice));
@@ -202,11 +216,11 @@ impl BulkZoneBuilder {
 
     /// Adds records in any order.
     fn add_records(&self, records: Vec<RecordTuple<'_>>, synthesized: bool) {
-        let rrset_id = if synthesized { SYNTHESIZED } else { 0 };
+        let source = if synthesized { Source::Generated } else { Source::Individual };
         self.catch_panic(|| {
             let Some((builder, _)) = &mut *lock(&self.builder) else { return };
             for (owner, rdtype, ttl_s, rdata) in records {
-                builder.add(&Record { owner: owner.as_bytes(), rdtype, ttl_s, rdata: rdata.as_bytes(), rrset_id });
+                builder.add(&Record { owner: owner.as_bytes(), rdtype, ttl_s, rdata: rdata.as_bytes(), source });
             }
         })
     }
@@ -235,7 +249,9 @@ impl BulkZoneBuilder {
     fn add<'a>(&self, owner: &[u8], rdtype: u16, ttl_s: u32, rdatas: impl Iterator<Item = &'a [u8]>) {
         if let Some((builder, last_id)) = &mut *lock(&self.builder) {
             *last_id += 1;
-            rdatas.for_each(|rdata| builder.add(&Record { owner, rdtype, ttl_s, rdata, rrset_id: *last_id }));
+            rdatas.for_each(|rdata| {
+                builder.add(&Record { owner, rdtype, ttl_s, rdata, source: Source::RRset(*last_id) })
+            });
         }
     }
 }

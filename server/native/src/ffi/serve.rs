@@ -247,17 +247,45 @@ impl Limiter {
         catch_panic(|| Ok(usize::from(!self.inner.is_idle())))
     }
 
-    /// Returns the total numbers of dropped and slipped responses.
-    fn counts(&self) -> PyResult<(u64, u64)> {
-        catch_panic(|| Ok((self.inner.dropped.load(Ordering::Relaxed), self.inner.slipped.load(Ordering::Relaxed))))
+    /// The total number of dropped responses.
+    #[getter]
+    fn dropped(&self) -> PyResult<u64> {
+        catch_panic(|| Ok(self.inner.dropped.load(Ordering::Relaxed)))
+    }
+
+    /// The total number of slip responses.
+    #[getter]
+    fn slipped(&self) -> PyResult<u64> {
+        catch_panic(|| Ok(self.inner.slipped.load(Ordering::Relaxed)))
     }
 }
 
-/// (observer index, packet, (host, port, flow info, scope ID), packet info, response, Unix time in nanoseconds)
-type EventTuple = (Option<usize>, Vec<u8>, (String, u16, u32, u32), Option<(i32, i32, Vec<u8>)>, Vec<u8>, u64);
+/// A query that Python must answer or, if it has an `observer`, an exchange to report to the one with that index.
+#[pyclass(frozen, get_all)]
+pub struct UdpEvent {
+    observer: Option<usize>,
+    packet: Vec<u8>,
+    /// An IPv6 address and an item of ancillary data, as Python's `socket` module represents them.
+    peer: (String, u16, u32, u32),
+    pktinfo: Option<(i32, i32, Vec<u8>)>,
+    reply: Vec<u8>,
+    time_ns: u64,
+}
 
-/// Responses by RCODE, duration buckets, busy nanoseconds, the dropped, error and PROXY error counts, and queue drops.
-type WorkerCounts = (Vec<u64>, Vec<u64>, u64, u64, u64, u64, (u64, Vec<u64>));
+/// The counters of a UDP worker.
+#[pyclass(frozen, get_all)]
+pub struct WorkerCounts {
+    by_rcode: Vec<u64>,
+    duration_buckets: Vec<u64>,
+    busy_ns: u64,
+    dropped: u64,
+    errors: u64,
+    proxy_errors: u64,
+    /// Queries that were dropped because Python's queue was full.
+    shed: u64,
+    /// For each observer, the exchanges that were dropped because its queue was full.
+    unobserved: Vec<u64>,
+}
 
 /// A handle to a UDP worker thread.
 #[pyclass(frozen)]
@@ -274,7 +302,7 @@ impl Worker {
     }
 
     /// Removes up to `limit` events from each queue. An event without an observer is a query to answer.
-    fn take_events(&self, limit: usize) -> PyResult<Vec<EventTuple>> {
+    fn take_events(&self, limit: usize) -> PyResult<Vec<UdpEvent>> {
         catch_panic(|| {
             let convert = |(queue, event): (usize, Event)| {
                 let (flow, scope) = match event.peer {
@@ -282,7 +310,8 @@ impl Worker {
                     SocketAddr::V6(peer) => (peer.flowinfo(), peer.scope_id()),
                 };
                 let peer = (event.peer.ip().to_string(), event.peer.port(), flow, scope);
-                (queue.checked_sub(MISS_QUEUES), event.packet, peer, event.pktinfo, event.reply, event.time_ns)
+                let Event { packet, pktinfo, reply, time_ns, .. } = event;
+                UdpEvent { observer: queue.checked_sub(MISS_QUEUES), packet, peer, pktinfo, reply, time_ns }
             };
             Ok(self.state.queues.take(limit).into_iter().map(convert).collect())
         })
@@ -292,15 +321,17 @@ impl Worker {
     fn take_counts(&self) -> PyResult<WorkerCounts> {
         catch_panic(|| {
             let counts = &self.state.counts;
-            Ok((
-                counts.by_rcode.iter().map(take).collect(),
-                counts.durations.iter().map(take).collect(),
-                take(&counts.busy_ns),
-                take(&counts.dropped),
-                take(&counts.errors),
-                take(&counts.proxy_errors),
-                self.state.queues.take_dropped(),
-            ))
+            let (shed, unobserved) = self.state.queues.take_dropped();
+            Ok(WorkerCounts {
+                by_rcode: counts.by_rcode.iter().map(take).collect(),
+                duration_buckets: counts.durations.iter().map(take).collect(),
+                busy_ns: take(&counts.busy_ns),
+                dropped: take(&counts.dropped),
+                errors: take(&counts.errors),
+                proxy_errors: take(&counts.proxy_errors),
+                shed,
+                unobserved,
+            })
         })
     }
 

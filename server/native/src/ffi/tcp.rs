@@ -9,12 +9,34 @@ use crate::ffi::catch_panic;
 use crate::ffi::serve::Tables;
 use crate::query::acceptor;
 
-/// (client, query, response)
-type Exchange = ((String, u16), Vec<u8>, Vec<u8>);
-/// (descriptor, received data, unsent data)
-type Handover = (i32, Vec<u8>, Vec<u8>);
-/// The RCODE of each response, the seconds spent on them, the number of closed connections, and the exchanges.
-type Activity = (Vec<u8>, f64, u64, Vec<Exchange>);
+/// A query that was answered, for the query log.
+#[pyclass(frozen, get_all)]
+#[derive(Clone)]
+pub struct TcpExchange {
+    client: (String, u16),
+    query: Vec<u8>,
+    response: Vec<u8>,
+}
+
+/// A connection that Python continues to serve.
+#[pyclass(frozen, get_all)]
+pub struct TcpConnection {
+    fd: i32,
+    received: Vec<u8>,
+    unsent: Vec<u8>,
+}
+
+/// What one call of `Acceptor::poll` did.
+#[pyclass(frozen, get_all)]
+#[derive(Default)]
+pub struct TcpActivity {
+    /// The RCODE of each response.
+    rcodes: Vec<u8>,
+    busy_s: f64,
+    closed_connections: u64,
+    exchanges: Vec<TcpExchange>,
+    accept_error: Option<String>,
+}
 
 /// A TCP acceptor. Deleting it closes its descriptors.
 #[pyclass]
@@ -32,30 +54,39 @@ impl Acceptor {
         catch_panic(|| Ok(self.0.epoll.fd()))
     }
 
-    /// Serves one batch, and returns its activity and any error from accepting. Lists exchanges only if `observed`.
-    fn poll(&mut self, tables: &Tables, room: usize, observed: bool) -> PyResult<(Activity, Option<String>)> {
+    /// Serves one batch. Lists exchanges only if `observed`.
+    fn poll(&mut self, tables: &Tables, room: usize, observed: bool) -> PyResult<TcpActivity> {
         catch_panic(|| {
-            let (mut rcodes, mut busy_s, mut exchanges) = (Vec::new(), 0.0, Vec::new());
+            let mut activity = TcpActivity::default();
             let result = self.0.poll(room, &mut |query, peer| {
                 let started = Instant::now();
                 let reply = tables.respond(query, Some(peer.ip()), true)?;
-                busy_s += started.elapsed().as_secs_f64();
-                rcodes.push(reply[3] & 0xF);
-                exchanges.extend(observed.then(|| ((peer.ip().to_string(), peer.port()), query.into(), reply.clone())));
+                activity.busy_s += started.elapsed().as_secs_f64();
+                activity.rcodes.push(reply[3] & 0xF);
+                if observed {
+                    let client = (peer.ip().to_string(), peer.port());
+                    activity.exchanges.push(TcpExchange { client, query: query.into(), response: reply.clone() });
+                }
                 Some(reply)
             });
-            let closed = std::mem::take(&mut self.0.closed);
-            Ok(((rcodes, busy_s, closed, exchanges), result.err().map(|error| error.to_string())))
+            activity.closed_connections = std::mem::take(&mut self.0.closed);
+            activity.accept_error = result.err().map(|error| error.to_string());
+            Ok(activity)
         })
     }
 
     /// Passes ownership of the connections that need Python, or of `everything`, to the caller.
-    fn take_handovers(&mut self, everything: bool) -> PyResult<Vec<Handover>> {
+    fn take_handovers(&mut self, everything: bool) -> PyResult<Vec<TcpConnection>> {
         catch_panic(|| {
             if everything {
                 self.0.hand_over_all();
             }
-            Ok(self.0.handovers.drain(..).map(|each| (each.stream.into_raw_fd(), each.received, each.unsent)).collect())
+            let connections = self.0.handovers.drain(..).map(|each| TcpConnection {
+                fd: each.stream.into_raw_fd(),
+                received: each.received,
+                unsent: each.unsent,
+            });
+            Ok(connections.collect())
         })
     }
 }

@@ -8,7 +8,7 @@ use crate::name::{hash, is_within, leading_name};
 use crate::record::{canonical, CNAME, DNAME, NSEC, NSEC3PARAM, RRSIG, SOA};
 use crate::table::nodes::{put_rrset, u16_at, u32_at, Node};
 use crate::table::zone::{Editor, Zone};
-use crate::zonefile::{Record, SYNTHESIZED};
+use crate::zonefile::{Record, Source};
 
 const PARTITION_BITS: u32 = 6;
 /// The largest RDATA that fits in a response to any question. Must match the limit in `zonemodel.rrset`.
@@ -28,7 +28,7 @@ impl Partition {
         self.keys.push(u64::from(hash) << 32 | bytes.len() as u64);
         bytes.extend(record.rdtype.to_be_bytes());
         bytes.extend(record.ttl_s.to_be_bytes());
-        bytes.extend(record.rrset_id.to_be_bytes());
+        bytes.extend(pack_source(record.source));
         bytes.extend((record.rdata.len() as u16).to_be_bytes());
         bytes.push(record.owner.len() as u8);
         bytes.extend_from_slice(record.owner);
@@ -36,10 +36,29 @@ impl Partition {
     }
 
     fn record(&self, key: u64) -> Record<'_> {
-        let (head, rest) = self.bytes[key as u32 as usize..].split_at(13);
-        let (owner, rest) = rest.split_at(head[12].into());
-        let rdata = &rest[..u16_at(head, 10).into()];
-        Record { owner, rdtype: u16_at(head, 0), ttl_s: u32_at(head, 2), rrset_id: u32_at(head, 6), rdata }
+        let (head, rest) = self.bytes[key as u32 as usize..].split_at(14);
+        let (owner, rest) = rest.split_at(head[13].into());
+        let rdata = &rest[..u16_at(head, 11).into()];
+        Record { owner, rdtype: u16_at(head, 0), ttl_s: u32_at(head, 2), source: unpack_source(&head[6..11]), rdata }
+    }
+}
+
+/// Encodes a source as a tag and a number.
+fn pack_source(source: Source) -> [u8; 5] {
+    let (tag, number) = match source {
+        Source::Individual => (b'I', 0),
+        Source::Generated => (b'G', 0),
+        Source::RRset(number) => (b'R', number),
+    };
+    let [first, second, third, fourth] = number.to_be_bytes();
+    [tag, first, second, third, fourth]
+}
+
+fn unpack_source(packed: &[u8]) -> Source {
+    match packed[0] {
+        b'I' => Source::Individual,
+        b'G' => Source::Generated,
+        _ => Source::RRset(u32_at(packed, 1)),
     }
 }
 
@@ -94,7 +113,7 @@ impl ZoneBuilder {
                         editor.append((keys[0] >> 32) as u32, node);
                     }
                     let has_uniform_ttls = records.is_sorted_by(|a, b| {
-                        (a.rdtype, a.rrset_id) != (b.rdtype, b.rrset_id) || a.ttl_s == b.ttl_s || a.rdtype == RRSIG
+                        (a.rdtype, a.source) != (b.rdtype, b.source) || a.ttl_s == b.ttl_s || a.rdtype == RRSIG
                     });
                     corrected.extend((!is_in_zone || !has_uniform_ttls).then(|| node.name.to_vec()));
                     dnames.extend(node.has(DNAME).then(|| node.name.to_vec()));
@@ -112,16 +131,21 @@ impl ZoneBuilder {
 
 /// Sorts, deduplicates and encodes an RRset. Returns `None` if it was declared twice.
 fn merge<'a>(records: &mut [Record<'a>], data: &mut Vec<u8>) -> Option<()> {
-    let replaced = records.iter().position(|record| record.rrset_id != SYNTHESIZED).unwrap_or(0);
+    let replaced = records.iter().position(|record| record.source != Source::Generated).unwrap_or(0);
     let records = &mut records[replaced..];
-    let Record { rdtype, rrset_id, .. } = records[0];
+    let Record { rdtype, source, .. } = records[0];
     let ttl_s = records.iter().map(|record| record.ttl_s).min()?;
-    if records.iter().any(|record| record.rrset_id != rrset_id) {
+    if records.iter().any(|record| record.source != source) {
         return None;
     }
     // Snapshot RRsets are sorted case-sensitively.
-    let key =
-        |record: &Record<'a>| if rrset_id == 0 { canonical(rdtype, record.rdata) } else { Cow::from(record.rdata) };
+    let key = |record: &Record<'a>| {
+        if source == Source::Individual {
+            canonical(rdtype, record.rdata)
+        } else {
+            Cow::from(record.rdata)
+        }
+    };
     records.sort_by_key(key);
     put_rrset(data, rdtype, ttl_s, records.chunk_by(|a, b| key(a) == key(b)).map(|same| same[0].rdata))
 }

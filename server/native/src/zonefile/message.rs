@@ -6,7 +6,8 @@ use crate::zonefile::rdata::{is_string_list, is_valid_param, Field::*, LAYOUTS};
 use crate::zonefile::OwnedRecord;
 
 /// Decompresses the record at `pos` and returns its end. Returns `None` if it is invalid or uncommon.
-pub fn read_record(packet: &[u8], mut pos: usize, (owner, rdtype, ttl_s, rdata): &mut OwnedRecord) -> Option<usize> {
+pub fn read_record(packet: &[u8], mut pos: usize, record: &mut OwnedRecord) -> Option<usize> {
+    let OwnedRecord { owner, rdtype, ttl_s, rdata } = record;
     owner.clear();
     rdata.clear();
     pos = read_name(packet, pos, owner)?;

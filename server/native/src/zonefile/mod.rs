@@ -27,18 +27,36 @@ pub struct Record<'a> {
     pub rdtype: u16,
     pub ttl_s: u32,
     pub rdata: &'a [u8],
-    /// Identifies the input RRset, to detect duplicate RRsets. 0 if the input consists of individual records.
-    pub rrset_id: u32,
+    pub source: Source,
 }
 
-/// The `rrset_id` of generated records, which an explicit RRset replaces. They must be added first.
-pub const SYNTHESIZED: u32 = u32::MAX;
+/// How a record was declared, which decides how it merges with the others of its RRset.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    /// On its own, as in a zone file or a transfer.
+    Individual,
+    /// By dns-api. An explicit RRset replaces generated records, which must be added first.
+    Generated,
+    /// In the input RRset with this number. Two of them for one name and type are an error.
+    RRset(u32),
+}
 
-/// (owner, type, TTL, RDATA)
-pub type OwnedRecord = (Vec<u8>, u16, u32, Vec<u8>);
+/// A record that owns its data. Python passes one as a tuple.
+#[derive(Default)]
+pub struct OwnedRecord {
+    pub owner: Vec<u8>,
+    pub rdtype: u16,
+    pub ttl_s: u32,
+    pub rdata: Vec<u8>,
+}
 
-/// The sources of a default TTL, in order of precedence: `$TTL`, the last explicit TTL and the SOA minimum.
-type Ttls = (Option<u32>, Option<u32>, Option<u32>);
+/// The sources of a default TTL, in order of precedence.
+#[derive(Clone, Copy, Default)]
+pub struct Ttls {
+    pub directive_s: Option<u32>,
+    pub last_explicit_s: Option<u32>,
+    pub soa_minimum_s: Option<u32>,
+}
 
 /// A parser for uncommon entries, called with the entry, the origin and the default TTLs.
 pub type Fallback = dyn Fn(&[u8], Option<&[u8]>, Ttls) -> Option<(Vec<OwnedRecord>, Ttls)> + Sync;
@@ -91,7 +109,7 @@ impl<Sink: FnMut(&Record<'_>)> Reader<'_, Sink> {
     fn directive(&mut self, entry: &[u8], tokens: &[&[u8]], path: &Path, depth: usize) -> Option<()> {
         match (tokens[0].to_ascii_uppercase().as_slice(), &tokens[1..]) {
             (b"$ORIGIN", [name]) => self.set_origin(name)?,
-            (b"$TTL", [ttl]) => self.ttls.0 = Some(parse_ttl(ttl)?),
+            (b"$TTL", [ttl]) => self.ttls.directive_s = Some(parse_ttl(ttl)?),
             (b"$GENERATE", _) => self.fall_back(entry, false)?,
             (b"$INCLUDE", [file, origin @ ..]) if origin.len() <= 1 && depth < MAX_INCLUDE_DEPTH => {
                 let (outer, mut name) = ((self.origin.clone(), self.owner.clone()), Vec::new());
@@ -136,23 +154,29 @@ impl<Sink: FnMut(&Record<'_>)> Reader<'_, Sink> {
             self.set_origin(owner?)?;
         }
         layout.parse(fields.as_slice(), self.origin.as_deref(), &mut self.rdata)?;
-        let (default_s, last_s, minimum_s) = &mut self.ttls;
-        *last_s = ttl_s.or(*last_s);
+        let ttls = &mut self.ttls;
+        ttls.last_explicit_s = ttl_s.or(ttls.last_explicit_s);
         if layout.rdtype == SOA {
-            *minimum_s = Some(u32::from_be_bytes(*self.rdata.last_chunk()?).min(MAX_TTL_S));
+            ttls.soa_minimum_s = Some(u32::from_be_bytes(*self.rdata.last_chunk()?).min(MAX_TTL_S));
         }
-        let ttl_s = ttl_s.or(*default_s).or(*last_s).or(*minimum_s)?;
-        (self.sink)(&Record { owner: &self.owner, rdtype: layout.rdtype, ttl_s, rdata: &self.rdata, rrset_id: 0 });
+        let ttl_s = ttl_s.or(ttls.directive_s).or(ttls.last_explicit_s).or(ttls.soa_minimum_s)?;
+        (self.sink)(&Record {
+            owner: &self.owner,
+            rdtype: layout.rdtype,
+            ttl_s,
+            rdata: &self.rdata,
+            source: Source::Individual,
+        });
         Some(())
     }
 
     fn fall_back(&mut self, entry: &[u8], use_current_owner: bool) -> Option<()> {
         let records;
         (records, self.ttls) = (self.fallback)(entry, self.origin.as_deref(), self.ttls)?;
-        for (owner, rdtype, ttl_s, rdata) in records {
+        for OwnedRecord { owner, rdtype, ttl_s, rdata } in records {
             (rdtype != SOA || self.origin.is_some()).then_some(())?; // The record would have set the origin.
             let owner = if use_current_owner { &self.owner } else { &owner };
-            (self.sink)(&Record { owner, rdtype, ttl_s, rdata: &rdata, rrset_id: 0 });
+            (self.sink)(&Record { owner, rdtype, ttl_s, rdata: &rdata, source: Source::Individual });
         }
         Some(())
     }

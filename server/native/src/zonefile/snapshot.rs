@@ -5,8 +5,13 @@ use serde_json::Value;
 use crate::zonefile::lexer::{put_name, split_entry, MAX_TTL_S};
 use crate::zonefile::rdata::{Field, Layout};
 
-/// (owner, type, TTL, RDATA list)
-type RRset = (Vec<u8>, u16, u32, Vec<Vec<u8>>);
+/// A record set with its owner and RDATA in wire format.
+pub struct RRset {
+    pub owner: Vec<u8>,
+    pub rdtype: u16,
+    pub ttl_s: u32,
+    pub rdatas: Vec<Vec<u8>>,
+}
 
 /// Parses a record set. Returns `None` if it is invalid or uncommon.
 pub fn read_line(line: &[u8], origin: &[u8]) -> Option<RRset> {
@@ -43,8 +48,8 @@ pub fn read_line(line: &[u8], origin: &[u8]) -> Option<RRset> {
         "NAPTR" => records(&["order", "preference", "flags", "service", "regexp", "replacement"]),
         _ => None,
     }?;
-    (set.as_object()?.len() == 4).then_some((owner, layout.rdtype, ttl_s, rdatas))
-    // Only one body is allowed.
+    let has_one_body = set.as_object()?.len() == 4; // Besides the name, the type and the TTL.
+    has_one_body.then_some(RRset { owner, rdtype: layout.rdtype, ttl_s, rdatas })
 }
 
 fn map_list(list: &Value, parse: impl Fn(&Value) -> Option<Vec<u8>>) -> Option<Vec<Vec<u8>>> {
