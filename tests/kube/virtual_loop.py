@@ -39,6 +39,10 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
     def time(self) -> float:
         return self._now
 
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:  # noqa: ASYNC109
+        """Wait for the threads without a timeout, which the clock would jump past."""
+        await super().shutdown_default_executor()
+
     def _jump(self, seconds: float) -> None:
         self._now += seconds
 

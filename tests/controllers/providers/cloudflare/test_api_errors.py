@@ -44,9 +44,9 @@ async def test_failed_list_page_reports_unknown_and_writes_nothing(tmp_path: Pat
         await env.wait_until(lambda: env.record_has_reason("new", "Unknown", "ProviderUnavailable"))
         await env.wait_until(lambda: env.record_has_reason("www", "Unknown", "ProviderUnavailable"))
         assert env.cloudflare.writes == []
-        assert {call.query["page"] for call in env.cloudflare.calls if is_listing(call)} == {
-            str(page) for page in range(1, 12)
-        }
+        pages = [int(call.query["page"]) for call in env.cloudflare.calls if is_listing(call)]
+        # An earlier listing may have been reading its last page when the fault began.
+        assert set(pages[pages.index(1) :]) == set(range(1, 12))
         assert len(env.record_ids("www")) == 1
         fault.times = 0
         await env.wait_until(lambda: env.is_programmed("new") and env.is_programmed("www"))
