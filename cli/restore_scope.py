@@ -28,6 +28,7 @@ from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_history import ZONE_HISTORIES
 from kube.objects import ObjectKey, ResourceRef
+from zonemodel.name import Fqdn
 
 _DERIVED: Final = (ZONE_HISTORIES, ZONE_UNITS, HOSTED_ZONES)
 """Kinds that follow from the others, so a preview omits them."""
@@ -162,5 +163,5 @@ def _record_lines(record_sets: list[Object], scope: Scope) -> list[str]:
     for each in record_sets:
         key = ObjectKey(*zone_ref_key(each))
         if "deletionTimestamp" not in each["metadata"]:
-            lines += Record(each, zones[key]["spec"]["domainName"] if key in zones else key.name).format_lines()
+            lines += Record(each, zones[key]["spec"]["domainName"] if key in zones else Fqdn(key.name)).format_lines()
     return lines

@@ -90,7 +90,7 @@ async def records(request: Request) -> Page:
     # All records of a secondary or catalog zone are of the kind that other zones have only a few of.
     copied, fixed = (apex, []) if is_generated(zone) else ([], apex)
     page = paginate(request, [*search_records(copied, query, kind), *matches])
-    shown = {
+    shown: dict[str, Any] = {
         "count": len(found) + len(copied),
         "types": sorted({each.type for each in found} | {each.type for each in apex}),
         "apex": search_records(fixed, query, kind) if page["number"] == 1 else [],

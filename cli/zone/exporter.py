@@ -68,7 +68,9 @@ def export_zone(manifests: Sequence[Manifest], options: ExportOptions, now_s: in
     if is_generated(zone):
         return _export_published(manifests, zone, options)
     header = _find_header(manifests, zone, domain, options)
-    skipped, members, aliases = [], [], []
+    skipped = []
+    members: list[Manifest] = []
+    aliases: list[Manifest] = []
     for manifest in manifests:
         if reason := _skip_reason(manifest, zone, options):
             skipped.append(reason)

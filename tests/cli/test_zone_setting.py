@@ -160,7 +160,7 @@ def test_name_server_that_would_break_the_zone_is_refused() -> None:
     for is_requested in (True, False):
         with pytest.raises(InputError, match="needs an address"):
             plan("ns3.z.test", is_requested=is_requested)
-    unserved = ZONE | {"status": {}}
+    unserved: dict[str, Any] = ZONE | {"status": {}}
     assert plan("ns3.z.test", is_requested=False, subject=unserved).header is None
     with pytest.raises(InputError, match="needs an address"):
         plan("ns3.z.test", subject=unserved)
@@ -188,6 +188,7 @@ def test_settings_are_in_effect_once_every_live_server_has_them() -> None:
     ]
     assert not check_snapshot(header, [], snapshot | {"status": {}}).reached
     assert check_snapshot(header, [], None).terminal
+    edits: dict[str, list[str]]
     for edits in ({"soa-retry": ["1"]}, {"name-server": ["a.test"]}, {"allow-transfer": []}, {"notify": ["::1"]}):
         wanted = head_from_parameters(edit_spec(SPEC, edits)["parameters"], DOMAIN)
         assert not check_snapshot(wanted, [], snapshot).reached

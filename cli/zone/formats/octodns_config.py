@@ -17,7 +17,7 @@ from cli.record.values import parse_name
 from cli.zone.builder import ZoneImportError
 from cli.zone.formats.documents import is_null, is_true
 from cli.zone.formats.master_file import read_master_text
-from cli.zone.formats.octodns import DEFAULT_TTL_S, YamlSettings, build_zone, read_entries
+from cli.zone.formats.octodns import DEFAULT_TTL_S, Entry, YamlSettings, build_zone, read_entries
 from controllers.providers.shared.source_zone import SourceZone
 from zonemodel.zonefile.reader import read_file
 
@@ -104,7 +104,7 @@ class Configuration:
         if len(files) == 1 and files[0][1] is None:
             path = files[0][0]
             return read_master_text(read_file(path, str(path)), domain, str(path), path.parent)
-        entries = []
+        entries: list[Entry] = []
         for path, settings in files:
             if settings is None:
                 raise ZoneImportError(f"{path} cannot be combined with other sources; run `octodns-dump` first")

@@ -351,7 +351,7 @@ async def test_unreadable_object_is_denied_but_can_be_finalized(
 async def test_record_set_that_is_expensive_to_write_is_denied(
     pair: KeyPairFiles, client: aiohttp.ClientSession, fields: int, is_denied: bool
 ) -> None:
-    managed = {"metadata.managedFields": [{"fieldsV1": {f"f:{number}": {} for number in range(fields)}}]}
+    managed: Manifest = {"metadata.managedFields": [{"fieldsV1": {f"f:{number}": {} for number in range(fields)}}]}
 
     async def message(plural: str, obj: Manifest) -> str:
         answer = await client.post(
