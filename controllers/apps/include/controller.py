@@ -24,6 +24,8 @@ INCLUDED_INDEX: Final = "include/source"
 MAX_WARNING_EVENTS: Final = 10
 PROBLEM_RETRY_S: Final = 600.0
 """Events expire, so a lasting problem is reported again."""
+REJECTED_RETRY_S: Final = 30.0
+"""A rejection can clear without a watch event, for example when admission has caught up with a new Zone."""
 
 
 def attach(context: AppContext) -> AttachedApp:
@@ -54,15 +56,17 @@ class IncludeReconciler:
         async with context.scheduler.turn(group=key.namespace, member=key.name):
             zone = context.zones.get(key)
             plan = self._plan(key, zone)
-        await run_concurrently(self._write(each, plan.problems) for each in plan.writes)
+        rejections: list[str] = []
+        await run_concurrently(self._write(each, rejections) for each in plan.writes)
         await run_concurrently(self._delete(each) for each in plan.deletions)
-        if zone is None or not plan.problems:
+        problems = rejections + plan.problems
+        if zone is None or not problems:
             return None
-        for message in plan.problems[:MAX_WARNING_EVENTS]:
+        for message in problems[:MAX_WARNING_EVENTS]:
             context.recorder.event(
                 ObjectReference.from_meta(ZONES, zone.meta), EventType.WARNING, "IncludeFailed", message
             )
-        return Requeue(PROBLEM_RETRY_S)
+        return Requeue(REJECTED_RETRY_S if rejections else PROBLEM_RETRY_S)
 
     def _plan(self, key: ObjectKey, zone: Zone | None) -> IncludePlan:
         members = self._context.record_sets_of(key)
