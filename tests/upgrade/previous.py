@@ -21,7 +21,8 @@ class PreviousVersion:
     @property
     def entry(self) -> tuple[str, ...]:
         """The equivalent of `dns-api`. -P keeps the current checkout off the path."""
-        return ("env", f"PYTHONPATH={self.root}", sys.executable, "-P", "-m", "cli.main")
+        # An editable installation would otherwise supply the current Rust extension.
+        return ("env", f"PYTHONPATH={self.root}", "DNS_API_PURE_PYTHON=1", sys.executable, "-P", "-m", "cli.main")
 
     @property
     def chart(self) -> Path:
