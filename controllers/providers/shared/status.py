@@ -474,7 +474,7 @@ def _diff_entries(
     new: Sequence[EntryT],
     tests: Callable[[str, EntryT], Iterator[PatchOperation]],
 ) -> Iterator[PatchOperation]:
-    if old is new or (not old and not new):
+    if old == new:
         return
     if not old:
         yield {"op": "add", "path": path, "value": [entry.dump() for entry in new]}

@@ -14,9 +14,10 @@ from controllers.providers.hosted.parameters import DAY_S, DnssecPolicy
 from controllers.providers.hosted.zoneunit import controller
 from controllers.providers.hosted.zoneunit.view import PublishAction, PublishDecision
 from controllers.providers.shared.reporter import StatusReporter
-from tests.controllers.providers.hosted.builders import DOMAIN, KEY
+from tests.controllers.providers.hosted.builders import DOMAIN, KEY, build_items
 from tests.controllers.providers.hosted.harness import INTERVALS, item
 from tests.controllers.providers.hosted.publishing import START, Publishing
+from zonemodel.hosted_zone import SERVER_GROUP_LABEL
 
 
 class Steps:
@@ -109,3 +110,26 @@ async def test_finalizer_precedes_keys_if_there_will_be_something_to_delete(
         await steps.reconciler._sync(view, view.parts[0], PublishDecision(action, header=steps.zone.header))
 
     assert add_finalizers.called is needs_finalizer
+
+
+@pytest.mark.parametrize(
+    ("action", "labels", "stays"),
+    [
+        (PublishAction.SERVE, {}, True),
+        (PublishAction.CONFLICT, {}, False),
+        (PublishAction.SERVE, {SERVER_GROUP_LABEL: "other"}, False),
+    ],
+)
+async def test_snapshot_is_removed_if_it_loses_its_domain_or_is_in_another_server_group(
+    steps: Steps, action: PublishAction, labels: dict[str, str], stays: bool
+) -> None:
+    zone = steps.zone
+    await zone.publish(item("www"))
+    zone.manifest["metadata"].setdefault("labels", {}).update(labels)
+    view, decision = zone.view(), PublishDecision(action, header=zone.header)
+
+    await steps.reconciler._publish(
+        view, view.parts[0], decision, zone.cache, (build_items(item("www")),), zone.signing
+    )
+
+    assert bool(zone.store.objects) is stays

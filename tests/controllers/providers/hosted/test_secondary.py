@@ -113,6 +113,12 @@ def test_invalid_transfer_is_rejected(lines: Sequence[str], problem: str, monkey
         transfer()
 
 
+def test_record_without_data_is_rejected() -> None:
+    empty = dns.rrset.from_text_list(ORIGIN, 60, "IN", "A", [])
+    with pytest.raises(InvalidCopyError, match="not zone data"):
+        CopyBuilder(ORIGIN).add([*records(soa(), NS), empty])
+
+
 BASE = (NS, WWW, "mail 60 MX 1 A.example.net.", "gone 60 TXT x")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -174,3 +175,13 @@ async def test_deleted_zone_unit_fails_finalizer_patch_but_not_status_patch(clie
     assert writer.get_status(unit) == unit.status
     with pytest.raises(NotFound):
         await send_patches(client, writer.add_finalizers([unit]))
+
+
+async def test_first_status_does_not_overwrite_one_that_the_cache_has_not_seen(client: Client) -> None:
+    unit = await create_unit(client)
+    await send_patches(client, reporter(client).report(unit.key, [unit], RESULT, [()], [()]))
+    late = replace(RESULT, name_servers=("late.example",))
+    with suppress(Conflict):
+        await send_patches(client, reporter(client).report(unit.key, [unit], late, [()], [()]))
+    stored = await client.get(ZONE_UNITS, name="zone", namespace=NAMESPACE)
+    assert stored["status"]["zone"]["nameServers"] == ["ns1.example"]

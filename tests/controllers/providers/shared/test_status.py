@@ -14,19 +14,26 @@ from controllers.api.condition import (
     ConditionStatus,
     Reason,
     condition_false,
+    condition_unknown,
     find_condition,
 )
+from controllers.api.record_withdrawal import UnitWithdrawalStatus
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit, ZoneUnitStatus
 from controllers.providers.hosted.zoneunit.snapshot import build_desired
 from controllers.providers.hosted.zoneunit.status import PENDING, UNAVAILABLE
 from controllers.providers.shared.status import (
+    ConditionAggregator,
+    ItemHealth,
     ItemResult,
     StatusDelay,
+    StatusUpdate,
     ZoneResult,
+    basic_items,
     build_status_patch,
     compute_statuses,
 )
 from controllers.providers.shared.view import ItemCache
+from kube.objects import ObjectKey
 from standalone.patch.json_patch import json_patch
 from tests.controllers.providers.hosted.builders import NOW, unit
 from tests.controllers.providers.hosted.harness import item
@@ -323,3 +330,110 @@ def test_state_follows_an_item_that_moves_to_another_part() -> None:
         update = compute_statuses(parts, statuses, zone_result(), items, [(), (SERVED,)], NO_DELAYS, NOW)
         statuses = [update.statuses[0], update.statuses[1]]
         assert states(statuses) == expected, "the old part drops the entry only after the new one has stored it"
+
+
+def test_aggregate_names_the_zone_or_else_the_first_false_record_set() -> None:
+    unknown, total = condition_unknown(Reason.RECONCILING, "later"), ConditionAggregator()
+    for name, condition in (("a", unknown), ("b", CONFLICT.programmed), ("c", PENDING)):
+        total.add(ObjectKey("team", name), condition)
+    assert total.result(PROGRAMMED).message == "2 of 3 targets are not programmed, including RecordSet team/b: taken"
+    assert total.result(PENDING) == PENDING
+
+
+def test_conflict_is_aggregated_while_another_result_is_delayed() -> None:
+    zone_unit = StatusHarness(item("www"), item("mail"))
+    zone_unit.apply(CONFLICT, WAITING)
+    assert zone_unit.aggregate is ConditionStatus.FALSE
+    assert (zone_unit.status.observed_generation, zone_unit.entry("mail")) == (1, None)
+
+
+def test_edit_of_a_programmed_zone_is_pending_and_not_an_outage() -> None:
+    zone_unit = StatusHarness()
+    zone_unit.apply()
+    zone_unit.unit = unit(spec={"zone": zone_unit.unit.spec.zone.dump() | {"observedGeneration": 2}}, generation=2)
+    zone_unit.apply(zone=zone_result(PENDING))
+    assert zone_unit.delays == {StatusDelay.PENDING}
+
+
+def withdrawal_status(name: str, generation: int = 1) -> UnitWithdrawalStatus:
+    claim = {"claimNamespace": "team", "claimName": name, "claimUID": name, "claimGeneration": generation}
+    return UnitWithdrawalStatus.model_validate(claim | {"zoneClass": {"uid": "class", "generation": 1}})
+
+
+def test_unchanged_withdrawals_do_not_end_a_delay() -> None:
+    zone_unit = StatusHarness(item("www"))
+    zone_unit.apply(SERVED, zone=replace(zone_result(), withdrawals=(withdrawal_status("old"),)))
+    zone_unit.write(item("www", "192.0.2.9", generation=2))
+    assert zone_unit.apply(WAITING, zone=replace(zone_result(), withdrawals=(withdrawal_status("old"),))) == []
+
+
+def test_only_the_changed_withdrawal_is_patched() -> None:
+    old = ZoneUnitStatus(withdrawals=(withdrawal_status("a"), withdrawal_status("b")))
+    new = ZoneUnitStatus(withdrawals=(withdrawal_status("a"), withdrawal_status("b", generation=2)))
+    assert [each["path"] for each in build_status_patch(old, new) if each["op"] != "test"] == ["/status/withdrawals/1"]
+
+
+def test_written_condition_of_a_health_checked_record_set_needs_no_further_delay() -> None:
+    zone_unit, result = StatusHarness(item("www")), replace(WAITING, health=ItemHealth(PROGRAMMED, {}))
+    zone_unit.apply(result, expired=ALL_DELAYS)
+    assert (zone_unit.apply(result), zone_unit.delays) == ([], set())
+
+
+def test_wrong_generation_of_an_entry_is_corrected() -> None:
+    zone_unit = StatusHarness(item("www"))
+    zone_unit.apply(SERVED)
+    (entry,) = zone_unit.status.record_sets
+    edited = entry.model_copy(update={"observed_generation": 9})
+    zone_unit.status = zone_unit.status.model_copy(update={"record_sets": (edited,)})
+    zone_unit.apply(SERVED)
+    assert zone_unit.entry("www") == entry
+
+
+class Parts:
+    """A zone with one part for each list of claims. Each update may skip what has converged in the previous one."""
+
+    def __init__(self, *claims: list[str]) -> None:
+        self.statuses = [ZoneUnitStatus()] * len(claims)
+        self._previous: StatusUpdate | None = None
+        self.write(*claims)
+
+    def write(self, *claims: list[str]) -> None:
+        self._parts = [unit(*map(item, names), part=number) for number, names in enumerate(claims)]
+
+    def update(
+        self, result: ItemResult = SERVED, zone: ConditionResult = PROGRAMMED, *, stored: bool = True
+    ) -> StatusUpdate:
+        items = basic_items(self._parts)
+        results = [[result] * len(each) for each in items]
+        self._previous = update = compute_statuses(
+            self._parts, self.statuses, zone_result(zone), items, results, ALL_DELAYS, NOW, self._previous
+        )
+        if stored:
+            self.statuses = [update.statuses[number] for number in range(len(items))]
+        return update
+
+
+def test_main_part_is_never_skipped() -> None:
+    parts = Parts([], ["www"])
+    parts.update()
+    assert parts.update().converged.keys() == {1}
+    assert [each.reason for each in parts.update(zone=PENDING).statuses[0].conditions] == [PENDING.reason]
+
+
+def test_status_that_was_not_stored_is_computed_again() -> None:
+    parts = Parts([], ["www"])
+    first = parts.update(stored=False)
+    assert parts.update().statuses == first.statuses
+
+
+def test_lasting_failure_in_another_part_stays_in_the_aggregate() -> None:
+    parts = Parts([], ["www"])
+    for _ in range(3):
+        assert [each.reason for each in parts.update(CONFLICT).statuses[0].conditions] == [Reason.PROVIDER_CONFLICT]
+
+
+def test_part_is_not_skipped_while_it_keeps_the_entry_of_a_moved_item() -> None:
+    parts = Parts([], ["www"], [])
+    parts.update()
+    parts.write([], [], ["www"])
+    assert [len(parts.update().statuses[1].record_sets) for _ in range(2)] == [1, 0]

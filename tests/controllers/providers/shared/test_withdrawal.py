@@ -342,3 +342,11 @@ def test_ttl_history_is_bounded_without_shortening_any_wait() -> None:
     assert len(history.expiries) == MAX_ADDRESSES + 1
     assert all(history.remaining_s(address, now) >= ttl_s for address, ttl_s in ttls_s.items())
     assert not history.retire((), now + timedelta(hours=1)).expiries
+
+
+def test_evidence_is_replaced_when_the_serial_changes() -> None:
+    scenario = Scenario().observe(CLEAN)
+    observation = WithdrawalObservation(CLEAN, scenario.now, scenario.now, 8, 5001.0, 5001.0, scenario.clock)
+    result = build_withdrawal_status(ITEM, scenario.result, CLASS, observation, scenario.now)
+    assert result.provider is not None
+    assert Evidence.model_validate(result.provider.data).serial == 8

@@ -9,6 +9,7 @@ from prometheus_client import REGISTRY
 
 from controllers.api.condition import find_condition
 from controllers.api.routing import read_health
+from controllers.providers.shared.health.tracker import needs_checks
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.model import Item
 from tests.controllers.providers.shared.health.fake import CHECK
@@ -142,3 +143,17 @@ def test_invalid_routing_keeps_the_records(cluster: Cluster) -> None:
     cluster.apply(www(ONE, BACKUP, observed_generation=2))
     assert served(cluster) == [ONE, TWO]
     assert cluster.condition().message.startswith(f"spec.options.routing.backup: {BACKUP} is already")
+
+
+def test_terminating_record_set_is_not_checked() -> None:
+    assert needs_checks(www().source)
+    assert not needs_checks(www(deleting=True).source)
+
+
+def test_failures_of_an_earlier_check_do_not_count_for_a_new_one(cluster: Cluster) -> None:
+    fail(cluster, ONE, rounds=2)
+    cluster.apply(www(options={"routing": {"healthCheck": CHECK | {"port": 8080}}}, observed_generation=2))
+    fail(cluster, ONE, rounds=2)
+    assert served(cluster) == [ONE, TWO]
+    fail(cluster, ONE, rounds=1)
+    assert served(cluster) == [TWO]

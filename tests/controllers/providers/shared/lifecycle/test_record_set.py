@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
+from prometheus_client import REGISTRY
 
 from controllers.api.condition import Reason
 from controllers.providers.shared.lifecycle.errors import ProviderError
 from controllers.providers.shared.lifecycle.events import ADOPTED, RETAINED
-from controllers.providers.shared.lifecycle.model import BatchSize
+from controllers.providers.shared.lifecycle.model import BatchSize, Receipt
 from controllers.providers.shared.lifecycle.protocol import Intervals
-from controllers.providers.shared.lifecycle.record_set import DEFERRED, SENDING
+from controllers.providers.shared.lifecycle.record_set import DEFERRED, NOT_VISIBLE, SENDING
 from tests.controllers.providers.shared.lifecycle.fake import (
     ADDRESS,
     INVALID,
     OTHER_ADDRESS,
+    FakeCodec,
     LostResponseError,
     Record,
     a,
@@ -157,3 +160,25 @@ def test_changes_wait_until_earlier_ones_have_propagated() -> None:
     cluster.service.change_id = None
     cluster.settle()
     assert cluster.names == ["next", "www"]
+
+
+def test_change_that_the_service_accepts_but_ignores_is_not_resent_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster, apply = published(), AsyncMock(return_value=Receipt())
+    monkeypatch.setattr(cluster.service, "apply", apply)
+    cluster.apply(a())
+    assert (cluster.condition().message, apply.call_count) == (NOT_VISIBLE.message, 1)
+
+
+def test_first_write_after_a_conflict_is_not_a_drift_repair() -> None:
+    cluster = with_foreign_record()
+    cluster.apply(a())
+    repairs = REGISTRY.get_sample_value("dns_api_drift_repairs_total", {"provider": "test"})
+    cluster.service.records.clear()
+    cluster.reconcile(PAST_RESYNC_S)
+    assert cluster.names == ["www"]
+    assert REGISTRY.get_sample_value("dns_api_drift_repairs_total", {"provider": "test"}) == repairs
+
+
+def test_codec_cannot_report_a_peer_conflict_without_peers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(FakeCodec, "peer_conflict", lambda *_, **__: "The routing policies differ.")
+    assert published(a()).names == ["www"]
