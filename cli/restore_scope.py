@@ -26,7 +26,7 @@ from controllers.api.group import (
 from controllers.api.include import INCLUDE_MANAGER
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
-from controllers.api.zone_history import ZONE_HISTORIES
+from controllers.api.zone_history import ZONE_HISTORIES, archive_name
 from kube.objects import ObjectKey, ResourceRef
 from zonemodel.name import Fqdn
 
@@ -101,8 +101,8 @@ def _objects_of_zone(backup: Objects, zone: ObjectKey) -> Objects:
         return {key: each for key, each in backup[ref].items() if belongs(each)}
 
     selected: Objects = {ref: {} for ref in RESOURCES}
-    for ref in (ZONES, ZONE_HISTORIES):
-        selected[ref] = _only(backup[ref], {zone})
+    selected[ZONES] = _only(backup[ZONES], {zone})
+    selected[ZONE_HISTORIES] = _only(backup[ZONE_HISTORIES], {zone, zone._replace(name=archive_name(zone.name))})
     for ref in (UPDATE_KEYS, RECORD_WITHDRAWALS):
         selected[ref] = where(ref, lambda each: zone_ref_key(each) == zone)
     selected[RECORD_SETS] = where(RECORD_SETS, lambda each: zone_ref_key(each) == zone and not is_generated(each))

@@ -38,6 +38,7 @@ def owned_by(name: str) -> list[dict[str, Any]]:
         manifest("Secret", f"{name}-dnssec", {}, namespace="keys"),
         manifest("RecordSet", f"{name}-www", ref),
         manifest("ZoneHistory", name, {}),
+        manifest("ZoneHistory", f"{name}.part-1", {}),
         manifest("HostedZone", name, {}),
         manifest("HostedZone", f"{name}-page", {"page": {"zone": name}}),
         manifest("RecordWithdrawal", f"{name}-claim", ref, uid=name),
