@@ -15,6 +15,7 @@ from controllers.api.group import CORE_FINALIZER, DNSSEC_LABEL, RECORD_SETS
 from controllers.api.include import COPY_PREFIX, INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION, overrides
 from controllers.api.meta import NamespacedRef
 from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.routing import ROUTING, Routing, WeightedRouting, parse_routing
 from controllers.api.zone import Zone
 from controllers.apps.endpoint.plan import hashed_name
 from kube.objects import ObjectKey
@@ -167,15 +168,28 @@ def translate(spec: RecordSetSpec, zone: Zone) -> RecordSetSpec | None:
         return spec.model_copy(update=update)
     options = spec.options or {}
     is_flattened = spec.type is RecordType.CNAME and spec.name == APEX
-    if is_flattened or not options.keys() <= _PORTABLE_OPTIONS | {"alias"}:
+    if is_flattened or not options.keys() <= _PORTABLE_OPTIONS | {"alias", ROUTING}:
         return None
     update |= {"ttl": spec.ttl or DEFAULT_TTL_S, "options": None}
+    if ROUTING in options:
+        if "alias" in options or not _supports_routing(zone, options[ROUTING]):
+            return None
+        update["options"] = {ROUTING: options[ROUTING]}
     if "alias" in options:
         target = options["alias"].get("dnsName")
         if zone.spec.provider.name != HOSTED or not target:
             return None
         update["options"] = {"alias": {"dnsName": target}}
     return spec.model_copy(update=update)
+
+
+def _supports_routing(zone: Zone, routing: Mapping[str, Any]) -> bool:
+    """Return whether another provider's routing means the same in `zone`: health checks do, and weights if hosted."""
+    try:
+        parse_routing(WeightedRouting if zone.spec.provider.name == HOSTED else Routing, routing)
+    except ValueError:
+        return False
+    return True
 
 
 def plan_removal(members: Sequence[RecordSet]) -> IncludePlan:

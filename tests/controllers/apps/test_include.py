@@ -189,6 +189,25 @@ def test_provider_options_are_translated_or_refused(zones: Zones) -> None:
     assert translated(CLOUDFLARE, **cname) == translated(CLOUDFLARE, name="@") == (300, None)
 
 
+@pytest.mark.parametrize(
+    ("options", "in_hosted", "in_cloudflare"),
+    [
+        ({"routing": {"healthCheck": {"protocol": "HTTP"}, "backup": ["192.0.2.9"]}}, True, True),
+        ({"routing": {"weighted": [{"id": "a", "weight": 1}]}}, True, False),
+        ({"routing": {"weighted": [{"id": "a", "weight": 1, "healthCheckID": "x"}]}}, False, False),
+        ({"routing": {"weighted": [{"id": "a", "weight": 1}]}, "alias": {"dnsName": "lb.example.net."}}, False, False),
+        ({"routing": {"latency": [{"id": "a", "region": "eu-west-1"}]}}, False, False),
+    ],
+)
+def test_routing_is_included_where_it_means_the_same(
+    zones: Zones, options: Any, in_hosted: bool, in_cloudflare: bool
+) -> None:
+    spec = zones.original({"provider": ROUTE53.provider.dump(), "options": options}).spec
+    for target, is_included in (({}, in_hosted), ({"provider": CLOUDFLARE.provider.dump()}, in_cloudflare)):
+        copy = translate(spec, zones.zone("inside", spec=target))
+        assert (copy and copy.options) == (options if is_included else None)
+
+
 def test_only_relevant_changes_requeue_a_zone(zones: Zones) -> None:
     def requeued(old: Any, new: Any) -> list[ObjectKey]:
         return list(zones.reconciler.zones_for_record_set(Change(new.key, old, new)))
