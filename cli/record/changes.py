@@ -222,7 +222,10 @@ class ZoneEditor:
             return self.set(name, RecordType.CNAME, [f"{target}."], ttl)
         changes = []
         for kind, fields in wanted.items():
-            options = options_without_alias(self.find(name, kind)) | fields["options"]
+            old = self.find(name, kind)
+            options = options_without_alias(old) | fields["options"]
+            if old and not old.alias:  # Its weights and health check are about the values that the alias replaces.
+                options.pop(ROUTING, None)
             changes.append(self.put(name, kind, fields | {"options": options}))
         return changes + [self.remove(each) for each in predecessors if each.type is RecordType.CNAME]
 
@@ -434,7 +437,7 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
     for each in checked:
         metadata = each.record.manifest["metadata"] | ({} if each.new else {"deletionTimestamp": now})
         claims[each.record.key] = parse_record_set({**each.record.manifest, "metadata": metadata})
-    for copy in _overridden_copies(objects[RECORD_SETS], [each.new for each in checked if each.new]):
+    for copy in find_overridden_copies(objects[RECORD_SETS], [each.new for each in checked if each.new]):
         claims[ObjectKey.parse(copy)] = parse_record_set(
             {**copy, "metadata": copy["metadata"] | {"deletionTimestamp": now}}
         )
@@ -443,7 +446,7 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
     return PlanReport(reject_name_server_redirects(plan, before), (), (), ())
 
 
-def _overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -> list[Manifest]:
+def find_overridden_copies(record_sets: Sequence[Manifest], new: Sequence[Record]) -> list[Manifest]:
     """Return the copies of included records that the manager deletes once the `new` records exist."""
     types: dict[object, list[RecordType]] = {}
     for each in new:

@@ -14,7 +14,16 @@ from cli.api.connection import CommandError, defer_warnings, print_warnings
 from cli.objects.apply import FIELD_MANAGER
 from cli.progress import ProgressCallback, show_progress
 from cli.providers import record_style
-from cli.record.changes import Change, ZoneEditor, apply_changes, check_changes, format_diff, is_served, wait_for
+from cli.record.changes import (
+    Change,
+    ZoneEditor,
+    apply_changes,
+    check_changes,
+    find_overridden_copies,
+    format_diff,
+    is_served,
+    wait_for,
+)
 from cli.record.command import wait_error, wait_unless_blocked
 from cli.record.glue import Glue, build_glue, glue_of, header_of, read_zone_class
 from cli.record.store import Record, find_owner, list_records, require_writable
@@ -33,6 +42,7 @@ from cli.zone.lifecycle import (
 )
 from cli.zone.lifecycle_command import wait_for_new_zone
 from cli.zone.manifests import Manifest, class_key
+from cli.zone.views import server_group_of
 from controllers.api.group import HOSTED_ZONES, ZONE_CLASSES, ZONES
 from controllers.api.meta import NamespacedRef, ProviderRef
 from controllers.api.zone_class import ZoneClass, parse_zone_class
@@ -144,7 +154,7 @@ def _unreported(headers: Sequence[str], result: ZoneImport) -> set[str]:
 async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, options: ImportOptions) -> ImportPlan:
     servers = [parse_name_server(each, request.domain) for each in request.name_servers]
     request = replace(request, apex=read_apex(ZoneData(source.origin, tuple(source.rrsets))).with_name_servers(servers))
-    if existing := await find_zone(client, request.domain, request.namespace, request.name):
+    if existing := await find_zone(client, request.domain, request.namespace, request.name, request.server_group):
         _require_same_settings(existing, request)
     new_objects = [] if existing else await build_zone(client, request)
     zone = existing or new_objects[-1]
@@ -172,7 +182,9 @@ async def plan_import(client: Client, source: SourceZone, request: ZoneRequest, 
         skipped=(*(each for each in result.skipped if each not in deferred), *planned.skipped),
         warnings=(*result.warnings, *_header_warnings(zone_class, request, is_new=creates_class)),
     )
-    lines = _format_changes(editor.records, planned.changes, old_glue, header)
+    lines = _format_changes(
+        editor.records, planned.changes, old_glue, header, _find_overridden(records, planned.changes)
+    )
     return ImportPlan(zone, new_objects, header.parameters, result, planned, lines, len(deferred))
 
 
@@ -197,6 +209,8 @@ def _require_same_settings(zone: Manifest, request: ZoneRequest) -> None:
         raise CommandError(
             f"Zone {key} exists with ZoneClass {zone_class}; omit --zone-class, or choose another --name"
         )
+    if request.server_group and request.server_group != server_group_of(zone):
+        raise CommandError(f"Zone {key} exists in another server group; omit --server-group, or choose another --name")
     if request.provider and request.provider.name != provider:
         fix = f"set --provider {provider}/{zone['spec']['provider']['version']}, or choose another --name"
         raise CommandError(f"Zone {key} exists with the provider {provider}; {fix}")
@@ -302,10 +316,20 @@ def _header_warnings(zone_class: ZoneClass | None, request: ZoneRequest, *, is_n
     yield f"the SOA and apex NS records come from ZoneClass {zone_class.key}, not from the source{fix}"
 
 
-def _format_changes(records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: _HeaderPlan) -> list[str]:
+def _find_overridden(records: Sequence[Record], changes: Sequence[Change]) -> list[Record]:
+    """Return the included records that are no longer served after `changes`."""
+    copies = find_overridden_copies([each.manifest for each in records], [each.new for each in changes if each.new])
+    keys = set(map(ObjectKey.parse, copies))
+    return [each for each in records if each.key in keys]
+
+
+def _format_changes(
+    records: Sequence[Record], changes: Sequence[Change], glue: Glue, header: _HeaderPlan, overridden: Sequence[Record]
+) -> list[str]:
     deleted = {each.record.key for each in changes if not each.new}
     remaining = [each for each in records if each.key not in deleted] + [each.new for each in changes if each.new]
     before = [*header.old_lines, *format_glue(glue, records)]
+    before += (line for each in overridden for line in each.format_lines())
     after = [*header.new_lines, *format_glue(glue if header.glue is None else header.glue, remaining)]
     for change in changes:
         before += change.old.format_lines() if change.old else ()

@@ -9,11 +9,13 @@ from cli.api.connection import CommandError
 from cli.record.changes import Change, ZoneEditor, options_for_numeric_ttl, options_without_alias
 from cli.record.glue import Glue
 from cli.record.routing import members_of, routing_of
-from cli.record.store import Record
+from cli.record.store import Record, is_included
 from cli.zone.importer import ZoneImport
+from controllers.api.include import overrides
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.shared.source_zone import UNKNOWN_NAME, SkippedRecordSet, SkipReason
 from kube.objects import ObjectKey
+from zonemodel.records import RecordType
 from zonemodel.records.rdata import canonical_rdata
 from zonemodel.zonefile.codec import single_line
 
@@ -42,9 +44,7 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Reco
     pruned = {each.key for each in extra} if prune else set()
 
     plan = RecordsPlan(extra=[] if prune else extra)
-    for manifest in source.record_sets:
-        new = Record(manifest, source.domain)
-        old = editor.find_served(new.name, new.type)
+    for new, old in _pair_with_served(source, editor):
         comment = new.comment or None  # Most formats have no comments, so a source without one removes none.
         if old and _is_equal(old, new):
             if not editor.is_own(old):
@@ -59,6 +59,19 @@ def plan_records(source: ZoneImport, editor: ZoneEditor, *, prune: bool) -> Reco
             plan.changes.append(editor.put(new.name, new.type, _merge_fields(old, new)).with_comment(comment))
     plan.changes += [editor.remove(each) for each in extra if each.key in pruned]
     return plan
+
+
+def _pair_with_served(source: ZoneImport, editor: ZoneEditor) -> Iterator[tuple[Record, Record | None]]:
+    """Yield each record of the source with the one that is served, unless that is included and will be overridden."""
+    records = [Record(each, source.domain) for each in source.record_sets]
+    pairs = [(new, editor.find_served(new.name, new.type)) for new in records]
+    changed_types: dict[str, list[RecordType]] = {}
+    for new, old in pairs:
+        if old is None or not _is_equal(old, new):
+            changed_types.setdefault(new.name, []).append(new.type)
+    for new, old in pairs:
+        is_overridden = any(overrides(kind, new.type) for kind in changed_types.get(new.name, ()))
+        yield new, None if old and is_included(old.manifest) and is_overridden else old
 
 
 def _find_extra(source: ZoneImport, editor: ZoneEditor) -> list[Record]:
@@ -90,7 +103,7 @@ def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> t
     holder = editor.find(new.name, new.type)
     if holder and not editor.is_own(holder):
         return SkipReason.UNMANAGED, _describe_holder(holder)
-    if holder and members_of(routing_of(holder.manifest["spec"])) and not routing_of(new.manifest["spec"]):
+    if holder and _breaks_routing(holder, new):
         return SkipReason.CONFLICT, f"{holder} has a routing policy that the source lacks; change it with `record set`"
     for other in editor.excluded_by(new.name, new.type):
         if not editor.is_own(other):
@@ -98,6 +111,14 @@ def _find_obstacle(editor: ZoneEditor, new: Record, pruned: set[ObjectKey]) -> t
         if other.key not in pruned:
             return SkipReason.CONFLICT, f"{other} exists; delete it, or import with --prune"
     return None
+
+
+def _breaks_routing(old: Record, new: Record) -> bool:
+    """Return whether the routing of `old` cannot be kept. Members list its values, and an alias has none to check."""
+    routing = routing_of(old.manifest["spec"])
+    if not routing or routing_of(new.manifest["spec"]):
+        return False
+    return bool(members_of(routing) or new.alias)
 
 
 def _describe_holder(record: Record) -> str:

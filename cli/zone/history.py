@@ -17,7 +17,7 @@ from cli.api.connection import CommandError
 from cli.record.access import Reader
 from cli.record.changes import REPLACEMENT_TIMEOUT_S, Change, apply_changes, plan_changes, wait_for_changes
 from cli.record.glue import Glue, read_glue
-from cli.record.store import Record, find_owner, guard_message
+from cli.record.store import Record, find_owner, guard_message, is_included
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone_history import (
@@ -270,7 +270,8 @@ class _Planner:
         self._key, self._domain = ObjectKey.parse(zone), zone["spec"]["domainName"]
         self._holders: defaultdict[str, dict[str, ObjectKey]] = defaultdict(dict)
         for key, item in items.items():
-            if not item.deletion_requested:
+            gives_way = key in objects and is_included(objects[key])  # A restored RecordSet overrides it.
+            if not item.deletion_requested and not gives_way:
                 self._holders[item.name][item.type] = key
         self._missing: dict[ObjectKey, Content] = {}
         self._unwanted: dict[ObjectKey, Content] = {}

@@ -46,6 +46,7 @@ from kube.client import Client
 from kube.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from kube.text import pluralize
 from ownership.errors import BackendError
+from zonemodel.hosted_zone import validate_server_group
 from zonemodel.name import validate_domain_name
 from zonemodel.zonefile.codec import ZoneFileError
 
@@ -165,6 +166,9 @@ class TargetFlags:
     ] = None
     namespace: Annotated[str | None, typer.Option("--namespace", "-n", help="Namespace of the manifests.")] = None
     name: Annotated[str | None, typer.Option(help="Name of the Zone object. Default: the domain name.")] = None
+    server_group: Annotated[
+        str | None, typer.Option(metavar="NAME", help="With --apply, the group of name servers that serves the zone.")
+    ] = None
     provider: Annotated[
         str | None,
         typer.Option(
@@ -179,6 +183,17 @@ class TargetFlags:
     @property
     def creates_class(self) -> bool:
         return self.with_zone_class or bool(self.name_server)
+
+    def check_server_group(self, *, applies: bool) -> None:
+        if self.server_group is None:
+            return
+        error = validate_server_group(self.server_group)
+        if not applies:
+            error = "requires --apply; in manifests, set serverGroup in the ZoneClass's parameters"
+        elif self.zone_class and not self.creates_class:
+            error = "cannot be combined with an existing --zone-class, which decides the group"
+        if error:
+            raise typer.BadParameter(error, param_hint="--server-group")
 
     def require_one_zone(self, count: int) -> None:
         """Reject the flags that would give several zones the same object."""
@@ -220,6 +235,7 @@ class TargetFlags:
             provider=self._provider_ref(source),
             name_servers=self.name_server or (),
             with_class=self.creates_class,
+            server_group=self.server_group or "",
         )
 
 
@@ -261,6 +277,7 @@ class _ManifestWriter:
 def import_command(source: SourceFlags, flags: ApplyFlags, target: TargetFlags, output: OutputFlags) -> None:
     if output.limit and flags.prune:
         raise typer.BadParameter("cannot be combined with --limit", param_hint="--prune")
+    target.check_server_group(applies=flags.apply)
     found = source.read()
     target.require_one_zone(len(found.zones))
     _report(*(f"warning: {each}" for each in found.notes), *(f"error: {each}" for each in found.errors))

@@ -86,8 +86,13 @@ def parse_provider(text: str) -> ProviderRef | None:
     return ProviderRef(name=name if "." in name else f"{name}.{GROUP}", version=version or VERSION)
 
 
-async def find_zone(client: Client, domain: str, namespace: str, name: str | None = None) -> Manifest | None:
-    """Return the namespace's Zone for a domain. Raises CommandError if `name` is needed or has another domain."""
+async def find_zone(
+    client: Client, domain: str, namespace: str, name: str | None = None, server_group: str = ""
+) -> Manifest | None:
+    """Return the namespace's Zone for a domain. Without a `name`, a `server_group` selects among its views.
+
+    Raises CommandError if `name` is needed or has another domain.
+    """
     zones = (await client.list(ZONES, namespace=namespace)).items
     for zone in zones:
         if zone["metadata"]["name"] == name and zone["spec"]["domainName"] != domain:
@@ -95,6 +100,8 @@ async def find_zone(client: Client, domain: str, namespace: str, name: str | Non
     matches = [
         each for each in zones if each["spec"]["domainName"] == domain and name in (None, each["metadata"]["name"])
     ]
+    if server_group and not name:
+        matches = [each for each in matches if server_group_of(each) == server_group]
     if len(matches) > 1:
         names = ", ".join(each["metadata"]["name"] for each in matches)
         raise CommandError(f"several Zones have the domain {domain}; set --name to one of {names}")

@@ -17,8 +17,9 @@ from itertools import accumulate
 from operator import xor
 from typing import Any, Final
 
-from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import API_VERSION, DNSSEC_LABEL, ZONES
+from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Zone
@@ -392,6 +393,8 @@ def _find_source(meta: ObjectMeta) -> str | None:
         return f"EndpointRecordSet {meta.labels.get(OWNER_NAMESPACE_LABEL)}/{meta.labels[OWNER_NAME_LABEL]}"
     if DYNAMIC_LABEL in meta.labels:
         return f"update-key/{meta.annotations.get(KEY_ANNOTATION, '')}"
+    if meta.labels.get(MANAGED_BY_LABEL) == INCLUDE_MANAGER:
+        return f"Zone {meta.namespace}/{meta.annotations.get(INCLUDED_FROM_ANNOTATION, '')}"
     if DNSSEC_LABEL in meta.labels:
         return "DNSSEC signing"
     return "its owner object" if meta.owner_uids else None
