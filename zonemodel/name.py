@@ -13,9 +13,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final, NewType
 
-import dns.exception
-import dns.name
-
 OwnerName = NewType("OwnerName", str)
 Fqdn = NewType("Fqdn", str)
 WireName = NewType("WireName", bytes)
@@ -92,6 +89,10 @@ def to_wire(fqdn: str) -> WireName:
 
 def _escaped_to_wire(fqdn: str) -> WireName:
     """Encode a name with escapes (RFC 1035 section 5.1). A transferred zone can have any octet in a label."""
+    # Escapes are rare, and every CLI command imports this module.
+    import dns.exception
+    import dns.name
+
     try:
         return WireName(dns.name.from_text(fqdn.encode("ascii")).to_wire() or b"")
     except (dns.exception.DNSException, struct.error) as error:

@@ -26,7 +26,6 @@ from cli.api.discovery import ResourceMapper, complete_resource_type, parse_reso
 from cli.flags import parse_duration, with_option_groups
 from cli.objects.apply import print_document_error
 from cli.objects.wait import ObjectRef, print_unmet, resolve_objects, wait_until
-from controllers.api.group import MOVE_TO, ZONES
 from kube.client import Client, PropagationPolicy
 from kube.documents import Document, read_documents
 from kube.errors import Forbidden, KubeError, NotFound, RetryableError
@@ -162,14 +161,17 @@ async def _plan_stages(client: Client, kinds: ResourceMapper, request: DeleteReq
         for _, stage in groupby(ordered, key=lambda each: each.stage)
     ]
     for number, stage in enumerate(stages, start=1):
-        if await _hands_over_domain(client, [each.key for each in stage if each.kind.ref == ZONES]):
+        if await _hands_over_domain(client, stage):
             # The RecordSets of a Zone that is renamed or moved stay until the Zone is deleted too.
             return [[each for earlier in stages[:number] for each in earlier], *stages[number:]]
     return stages
 
 
-async def _hands_over_domain(client: Client, zones: Sequence[ObjectKey]) -> bool:
-    """Return whether one of these Zones has a successor: in another namespace, or with its domain in the same one."""
+async def _hands_over_domain(client: Client, stage: Sequence[ObjectRef]) -> bool:
+    """Return whether a Zone in `stage` has a replacement: in another namespace, or with its domain in the same one."""
+    from controllers.api.group import MOVE_TO, ZONES  # Slow to import, and needed only with -f.
+
+    zones = [each.key for each in stage if each.kind.ref == ZONES]
     for namespace in {key.namespace for key in zones}:
         with suppress(Forbidden):
             listed = (await client.list(ZONES, namespace=namespace)).items

@@ -167,6 +167,8 @@ def is_within(name: str, zone: str) -> bool:
 
 
 def _normalize_name(text: str) -> str:
+    if "\\" in text:  # dnspython has other escapes than format_name, with whose results this one is compared.
+        return format_name(dns.name.from_text(text))
     lowered = text.lower()
     return lowered if lowered == "." else lowered.removesuffix(".")
 
