@@ -224,3 +224,29 @@ def test_only_relevant_changes_requeue_a_zone(zones: Zones) -> None:
 @pytest.mark.parametrize(("include", "errors"), [(None, 0), ({"name": "other"}, 0), ({"name": "own"}, 1), ({}, 1)])
 def test_zone_cannot_include_itself(include: Any, errors: int) -> None:
     assert len(list(validate_include(Field("include", include), "own"))) == errors
+
+
+def test_copy_names_the_zone_that_is_included_now(zones: Zones) -> None:
+    zones.original()
+    zones.copy(annotations={INCLUDED_FROM_ANNOTATION: "former"})
+    assert zones.outcome() == "update"
+
+
+def test_alias_without_a_target_name_is_not_translated(zones: Zones) -> None:
+    alias = zones.original({"provider": ROUTE53.provider.dump(), "a": None, "options": {"alias": {}}})
+    assert translate(alias.spec, zones.zone("inside")) is None
+
+
+def test_only_relevant_changes_of_the_included_zone_requeue_the_including_one(zones: Zones) -> None:
+    def requeued(old: Any, new: Any) -> list[ObjectKey]:
+        return list(zones.reconciler.zones_for_zone(Change(new.key, old, new)))
+
+    included = zones.zone()
+    assert requeued(included, zones.zone(status=ACCEPTED)) == []
+    assert requeued(None, included) == requeued(included, zones.zone(**DELETING)) == [INSIDE]
+
+
+async def test_only_a_problem_is_retried_on_a_timer(zones: Zones) -> None:
+    assert await zones.reconciler.reconcile(INSIDE) is None
+    zones.zone("inside", spec={"include": {"name": "missing"}})
+    assert await zones.reconciler.reconcile(INSIDE) is not None

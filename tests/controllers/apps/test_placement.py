@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from controllers.api.endpoint import MANAGED_BY_LABEL, EndpointOptions, EndpointReason, Origin, merge_options
 from controllers.api.zone_sources import SourceKind, ZoneSources
+from controllers.apps.endpoint.controller import EndpointController
 from controllers.apps.endpoint.plan import (
     HostnameRequest,
     build_requests,
@@ -16,8 +18,10 @@ from controllers.apps.endpoint.plan import (
     removed_hostnames,
     without_removed,
 )
+from controllers.apps.endpoint.routing import convert_endpoint
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
-from controllers.apps.endpoint.status import build_status, find_warnings
+from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_warnings
+from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.source.gateway_plan import find_unsupported_parents, limit_origins, parse_route
 from controllers.apps.source.ingress import SOLVER_LABEL, parse_ingress, plan_ingress
@@ -368,3 +372,77 @@ def test_large_labels_of_one_route_do_not_displace_those_of_others() -> None:
 def test_admission_of_sources(sources: Any, path: str | None) -> None:
     errors = validate_sources(Field("sources", sources), require_selector)
     assert [each.field for each in errors] == ([f"sources.{path}"] if path else [])
+
+
+def test_terminating_route_gets_no_warning_about_its_parent() -> None:
+    metadata = {"namespace": NAMESPACE, "name": "route", **DELETING}
+    route = parse_route({"metadata": metadata, "spec": {"parentRefs": [{"kind": "ListenerSet", "name": "parent"}]}})
+    assert list(find_unsupported_parents(route)) == []
+
+
+def test_other_records_are_published_although_all_addresses_are_excluded() -> None:
+    views = Views()
+    views.ingress("one", PRIVATE, {"records": [{"type": "TXT", "rdata": ["a"]}]})
+    views.view("outside", excludeNetworks=["private"])
+    assert [each.type for each in views.report("one").hostnames[0].record_sets] == ["TXT"]
+
+
+def test_failure_names_its_zone_only_if_there_are_several() -> None:
+    views = Views()
+    views.ingress("one", HOSTNAME)
+    views.view("inside", select=[{}])
+    assert views.report("one").hostnames[0].conditions[0].message.startswith("The hostname is its own target")
+    views.view("outside", select=[{}])
+    assert views.report("one").hostnames[0].conditions[0].message.startswith("Zone default/inside: The hostname is")
+
+
+@pytest.fixture
+def exposed(views: Views) -> Views:
+    """The private address of the endpoint `internal` goes to a public Zone."""
+    store(views.informers.capabilities, "route53", ROUTE53.capability(), namespace="")
+    views.zone(spec={"provider": ROUTE53.provider.dump()})
+    return views
+
+
+def test_warning_does_not_replace_the_message_of_a_failure(exposed: Views) -> None:
+    inputs, (plan,) = exposed.inputs("internal"), exposed.plans("internal")[HOSTNAME]
+    assert inputs.endpoint is not None
+    plans = {HOSTNAME: [plan.with_failure(EndpointReason.RECORD_SET_REJECTED, "No.")]}
+    assert (
+        build_status(inputs.endpoint, inputs, plans, "2020-01-01T00:00:00Z").hostnames[0].conditions[0].message == "No."
+    )
+
+
+def test_endpoint_gets_one_event_for_a_private_address_and_none_for_other_warnings(exposed: Views) -> None:
+    controller = EndpointController(exposed.context, exposed.informers, DeletionDelay(0), None, timeout_s=1)
+    recorder: Any = exposed.context.recorder
+    endpoint, private = exposed.inputs("internal").endpoint, exposed.report("internal")
+    assert endpoint is not None
+    exposed.view("zone", select=BY_PUBLIC)
+    not_selected = exposed.report("internal")
+
+    def events(old: Any, new: Any) -> list[str]:
+        recorder.reset_mock()
+        # Equal conditions leave only the Events for warnings.
+        before = replace(endpoint, status=old.model_copy(update={"conditions": new.conditions}))
+        controller._emit_events(before, new)
+        return [call.args[2] for call in recorder.event.call_args_list]
+
+    assert events(not_selected, private) == [PRIVATE_ADDRESS_EVENT]
+    assert events(private, private) == events(private, not_selected) == []
+
+
+def test_provider_that_drops_the_health_check_publishes_nothing() -> None:
+    views = Views()
+    views.zone()
+    views.endpoint(override={"options": {"routing": {"healthChecks": ["http://"]}}})
+    inputs = views.inputs()
+    (request,) = build_requests(HOSTNAME, inputs)
+    assert isinstance(request, HostnameRequest)
+    assert request.input is not None
+    with_check: Any = convert_endpoint(HOSTED, request.input)
+    assert plan_hostname(request, with_check, inputs).resolved
+    without_check = tuple(each.model_copy(update={"options": None}) for each in with_check)
+    failure = plan_hostname(request, without_check, inputs).failure
+    assert failure is not None
+    assert "ignores health checks" in failure.message

@@ -26,6 +26,7 @@ from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
 from controllers.providers.route53.records import Route53Records, desired_sets
+from tests.controllers.apps.test_sources import manifest
 from zonemodel.name import Fqdn
 
 ONE, TWO, ELB = "192.0.2.1", "192.0.2.2", "lb.eu-central-1.elb.amazonaws.com"
@@ -160,3 +161,45 @@ def test_unsupported_combinations_name_the_provider(
 )
 def test_incomplete_annotations_freeze_the_records(settings: dict[str, str]) -> None:
     assert parse_annotations(prefixed(**settings), COMMON_NAMES).blockers
+
+
+@pytest.mark.parametrize(
+    ("settings", "problem"),
+    [
+        ({"set_identifier": "a", "aws_weight": "+1"}, "must be 0 to 255"),
+        ({"set_identifier": "a", "aws_weight": "256"}, "must be 0 to 255"),
+        ({"check": "http://", "backup": ""}, "must list IP addresses or hostnames"),
+        ({"check": "http://", "backup": f"{ONE},192.0.2.256"}, "must list IP addresses or hostnames"),
+    ],
+)
+def test_invalid_value_is_explained(settings: dict[str, str], problem: str) -> None:
+    assert problem in parse_annotations(prefixed(**settings), COMMON_NAMES).blockers[0]
+
+
+@pytest.mark.parametrize(
+    ("hostname", "check", "host"),
+    [("www.z.test", "http://", "www.z.test"), ("www.z.test", "tcp://:443", None), ("*.z.test", "http://", None)],
+)
+def test_only_an_http_check_of_a_specific_name_sends_it_as_the_host(
+    hostname: str, check: str, host: str | None
+) -> None:
+    (spec,) = specs(HOSTED, source(ONE, check=check).model_copy(update={"hostname": hostname}))
+    assert spec["options"]["routing"]["healthCheck"].get("host") == host
+
+
+def test_member_has_its_own_ttl_only_if_it_differs() -> None:
+    primary = source(ONE, set_identifier="a", aws_failover="PRIMARY", ttl="30")
+    secondary = source(TWO, set_identifier="b", aws_failover="SECONDARY", ttl="90")
+    (spec,) = specs(ROUTE53, primary, secondary)
+    assert (spec["ttl"], [each.get("ttl") for each in spec["options"]["routing"]["failover"]]) == (30, [None, 90])
+
+
+def test_health_check_does_not_hide_a_conflict_between_dns_endpoint_entries() -> None:
+    check = [{"name": HEALTH_CHECK_ANNOTATION, "value": "http://"}]
+    entries = [
+        {"dnsName": "www.z.test", "recordType": kind, "targets": [target], "providerSpecific": check}
+        for kind, target in (("A", ONE), ("CNAME", "b.test"))
+    ]
+    desired = plan_dns_endpoint(parse_dns_endpoint(manifest({"endpoints": entries})), {}).hostnames["www.z.test"]
+    assert desired.options.routing is not None
+    assert "either addresses or a hostname" in desired.targets.errors[0]

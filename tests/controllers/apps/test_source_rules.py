@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import HostnameSpec
+from controllers.api.endpoint import MAX_PROPERTIES, EndpointRecordSet, HostnameSpec
 from controllers.api.group import SERVICES
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.deletion_delay import DeletionDelay
@@ -19,10 +19,10 @@ from controllers.apps.source.gateway_plan import is_route_allowed, parse_gateway
 from controllers.apps.source.ingress import parse_ingress, plan_ingress
 from controllers.apps.source.plan import KEEP
 from controllers.apps.source.service import ServicePlanner, parse_service
-from controllers.apps.source.writer import EndpointWriter, _owner_labels, endpoint_key
+from controllers.apps.source.writer import EndpointWriter, _owner_labels, _status_warnings, endpoint_key
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta
-from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, store
+from tests.controllers.apps.caches import DELETING, HOSTNAME, NAMESPACE, Caches, status, store
 from tests.controllers.apps.test_sources import BALANCED, annotated, manifest, targets
 
 PUBLISHED = {HOSTNAME: HostnameSpec(hostname=HOSTNAME)}
@@ -173,3 +173,45 @@ async def test_foreign_or_terminating_endpoint_is_not_deleted(metadata: dict[str
     caches = Caches()
     await EndpointWriter(source_context(caches), SERVICES).delete(SERVICE, caches.endpoint(**metadata))
     caches.client.delete.assert_not_called()
+
+
+def test_unknown_annotation_freezes_the_records_but_a_misplaced_one_does_not() -> None:
+    unknown, misplaced = (parse_annotations({PREFIXES[0] + name: "60"}, {"target"}) for name in ("unknown", "ttl"))
+    assert (len(unknown.blockers), len(unknown.ignored)) == (1, 0)
+    assert (len(misplaced.blockers), len(misplaced.ignored)) == (0, 1)
+
+
+@pytest.mark.parametrize(("count", "blockers"), [(MAX_PROPERTIES, 0), (MAX_PROPERTIES + 1, 2)])
+def test_webhook_property_counts_once_although_it_has_both_prefixes(count: int, blockers: int) -> None:
+    annotations = {f"{prefix}webhook-{number}": "x" for prefix in PREFIXES for number in range(count)}
+    parsed = parse_annotations(annotations, {"alias"})
+    assert (len(parsed.options.provider_specific or ()), len(parsed.blockers)) == (MAX_PROPERTIES, blockers)
+
+
+def service_endpoint(caches: Caches, reason: str = "Resolved", generation: int = 2) -> EndpointRecordSet:
+    """Store the endpoint of SERVICE, with a status that describes generation 2."""
+    resolved = status("Resolved", str(reason == "Resolved"), reason)
+    reported = {**resolved, "hostnames": [{"hostname": HOSTNAME, "conditions": resolved["conditions"]}]}
+    body = {"spec": {"hostnames": [HOSTNAME]}, "status": reported}
+    name, labels = endpoint_key(SERVICES, SERVICE).name, _owner_labels(SERVICES, SERVICE)
+    return store(caches.informers.endpoints, name, body, labels=labels, generation=generation)
+
+
+def test_source_is_requeued_only_for_an_edit_or_a_new_warning_of_its_endpoint() -> None:
+    caches = Caches()
+    context = source_context(caches, "service")
+    controller = SourceController(ServicePlanner(context).source, context)
+
+    def requeued(old: EndpointRecordSet | None, new: EndpointRecordSet) -> set[ObjectKey]:
+        return set(controller._map_endpoint(Change(new.key, old, new)))
+
+    endpoint = service_endpoint(caches)
+    assert requeued(endpoint, service_endpoint(caches, "RecordSetRejected")) == set()
+    assert requeued(None, endpoint) == {SERVICE}
+    assert requeued(endpoint, service_endpoint(caches, generation=3)) == {SERVICE}
+    assert requeued(endpoint, service_endpoint(caches, "NotSelected")) == {SERVICE}
+
+
+@pytest.mark.parametrize(("generation", "reasons"), [(2, ["EndpointNotSelected"]), (3, [])])
+def test_source_repeats_only_the_current_warnings_of_its_endpoint(generation: int, reasons: list[str]) -> None:
+    assert [each.reason for each in _status_warnings(service_endpoint(Caches(), "NotSelected", generation))] == reasons

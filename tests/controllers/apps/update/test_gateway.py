@@ -18,6 +18,7 @@ from dns.rcode import Rcode
 from dns.rdatatype import RdataType
 
 from controllers.api.record_set import RecordSet, RecordSetStatus
+from controllers.api.server_group import SERVER_GROUP_FIELD
 from controllers.api.update_key import ADOPTED_ANNOTATION, DYNAMIC_LABEL, UPDATE_KEYS, parse_update_key
 from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit
 from controllers.apps.update.controller import Update, UpdateReconciler
@@ -402,3 +403,33 @@ async def test_only_updates_that_wait_until_served_are_published_or_rolled_back(
     update = Update(gateway.update_key, [], [])
     await gateway.reconciler()._process(Scope.of(update.key), [update])
     assert (update.result.result(), publish.call_count, wait.call_count) == (None, publications, 1 - publications)
+
+
+@pytest.mark.parametrize(
+    ("provider", "reported", "expected"),
+    [
+        (CLOUD, None, True),
+        (build.PROVIDER, "inside", True),
+        (build.PROVIDER, "other", False),
+        (build.PROVIDER, None, False),
+    ],
+)
+async def test_hosted_zone_is_reachable_only_through_its_server_group(
+    gateway: Gateway, provider: dict[str, str], reported: str | None, expected: bool
+) -> None:
+    status = {"provider": {"data": {SERVER_GROUP_FIELD: reported}}} if reported else {}
+    zone = build.zone(provider=provider)
+    put(gateway.context.zones, replace(zone, status=zone.status.model_validate(status)))
+    assert gateway.gateway._is_in_group(build.ZONE, "inside") is expected
+
+
+@pytest.mark.parametrize(
+    ("fields", "password", "reason"),
+    [({}, b"", "Accepted"), ({"dyndns": {}}, b"", "InvalidSecret"), ({"dyndns": {}}, b"x" * 32, "Accepted")],
+)
+async def test_only_a_key_for_dyndns_needs_a_password(
+    gateway: Gateway, fields: dict[str, Any], password: bytes, reason: str
+) -> None:
+    gateway.use_key("team", **fields)
+    gateway.secret["data"]["password"] = b64encode(password)
+    assert (await gateway.gateway._keys._evaluate(gateway.update_key))[0] == reason

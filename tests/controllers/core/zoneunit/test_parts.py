@@ -179,3 +179,26 @@ def test_highest_part_wins_while_an_item_is_in_two_parts() -> None:
     both, _ = merged.updated([low, high])
     assert (both.items, both.part_of) == ({new.key: new}, {new.key: 1})
     assert both.updated([high])[0].items == {new.key: new}
+
+
+def test_room_for_a_routing_result_is_reserved_only_for_items_with_routing() -> None:
+    def size(options: dict[str, object] | None) -> int:
+        return estimate_size_bytes(large(1, 1).model_copy(update={"options": options}))
+
+    assert size({"comment": {}}) - size(None) < 100
+    assert size({"routing": {}}) - size(None) > 8000
+
+
+def test_view_shares_the_mappings_that_a_write_does_not_change() -> None:
+    composed = compose(inputs(record_set("a", "a"), record_set("b", "b")))
+    assert composed.parts is not None
+    before = unit(composed.parts[0])
+    view, _ = EMPTY.updated([before])
+
+    without_results, _ = view.updated([replace(before, status=type(before.status)())])
+    assert (without_results.items is view.items, without_results.results) == (True, {})
+
+    first, second = before.spec.record_sets
+    edited = second.model_copy(update={"ttl": 5})
+    spec = before.spec.model_copy(update={"record_sets": (first, edited)})
+    assert view.updated([replace(before, spec=spec)])[0].items[second.key] is edited

@@ -155,3 +155,13 @@ def test_finalizer_failure_leaves_only_part_0_empty(part: int) -> None:
     parts = apply_finalizer_failures(replace(composed, parts=desired), {claim.key: "no"}).parts
     assert parts is not None
     assert {number: each.record_sets for number, each in parts.items()} == ({} if part else {0: ()})
+
+
+def test_finalizer_failure_keeps_a_new_part_that_has_other_items() -> None:
+    failed, other = record_set("www"), record_set("mail", "mail")
+    composed = compose(inputs(failed, other))
+    assert composed.parts is not None
+    desired = {1: composed.parts[0].model_copy(update={"part": 1})}
+    parts = apply_finalizer_failures(replace(composed, parts=desired), {failed.key: "no"}).parts
+    assert parts is not None
+    assert [item.key for item in parts[1].record_sets] == [other.key]

@@ -437,3 +437,11 @@ def test_part_is_not_skipped_while_it_keeps_the_entry_of_a_moved_item() -> None:
     parts.update()
     parts.write([], [], ["www"])
     assert [len(parts.update().statuses[1].record_sets) for _ in range(2)] == [1, 0]
+
+
+def test_generation_advances_although_no_result_changes() -> None:
+    zone_unit = StatusHarness(item("www"))
+    zone_unit.apply(SERVED)
+    zone_unit.write(item("www"))
+    zone_unit.apply(SERVED)
+    assert zone_unit.status.observed_generation == 2

@@ -27,6 +27,7 @@ from tests.controllers.apps.caches import store
 from tests.controllers.providers.hosted.builders import KEY, NOW, unit, zone_class
 
 FOREIGN_CLASS = zone_class(controllerName="other.example/controller")
+FOREIGN_PROVIDER = {"provider": {"name": "other.example", "version": "v1alpha1"}}
 
 
 def view(**changes: Any) -> ZoneUnitView:
@@ -37,7 +38,10 @@ def view(**changes: Any) -> ZoneUnitView:
     ("changes", "phase"),
     [
         ({}, ZoneUnitPhase.SYNC),
+        ({"parts": ()}, ZoneUnitPhase.IGNORE),
         ({"zone_class": FOREIGN_CLASS}, ZoneUnitPhase.IGNORE),
+        ({"parts": (unit(spec=FOREIGN_PROVIDER),)}, ZoneUnitPhase.SYNC),
+        ({"parts": (unit(spec=FOREIGN_PROVIDER, deletionTimestamp=NOW),)}, ZoneUnitPhase.IGNORE),
         ({"parts": (unit(part=1),)}, ZoneUnitPhase.WAIT),
         ({"parts": (unit(spec={"parts": [1]}),)}, ZoneUnitPhase.WAIT),
         ({"parts": (unit(spec={"parts": [1]}), unit(part=1))}, ZoneUnitPhase.SYNC),
@@ -46,6 +50,10 @@ def view(**changes: Any) -> ZoneUnitView:
 )
 def test_only_a_complete_zone_of_this_controller_is_synced(changes: dict[str, Any], phase: ZoneUnitPhase) -> None:
     assert determine_phase(view(**changes), BINDING) is phase
+
+
+def test_main_part_is_part_0() -> None:
+    assert [view(parts=parts).main for parts in ((), (unit(part=1),), (unit(), unit(part=1)))] == [None, None, unit()]
 
 
 def test_class_of_another_controller_is_not_converted() -> None:

@@ -350,3 +350,11 @@ def test_evidence_is_replaced_when_the_serial_changes() -> None:
     result = build_withdrawal_status(ITEM, scenario.result, CLASS, observation, scenario.now)
     assert result.provider is not None
     assert Evidence.model_validate(result.provider.data).serial == 8
+
+
+@pytest.mark.parametrize(("uid", "reason"), [(ITEM.claim_uid, "Reconciling"), ("u-2", "Verified")])
+def test_observed_ttl_is_not_inherited_by_a_recreated_claim(uid: str, reason: str) -> None:
+    scenario = Scenario().observe(serving(3600))
+    scenario.item = ITEM.model_copy(update={"claim_uid": uid})
+    scenario.zone_class = ClassBinding(uid="class", generation=2)
+    assert scenario.observe(CLEAN).observe(CLEAN, after_s=60).withdrawn[1] == reason
