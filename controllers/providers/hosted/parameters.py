@@ -19,6 +19,7 @@ from controllers.api.condition import ConditionResult
 from controllers.api.zone_class import ZoneClass
 from controllers.probe.address import Address
 from controllers.providers.shared.api import Payload
+from controllers.providers.shared.health.networks import AllowedNetworks
 from controllers.providers.shared.ttl_history import DEFAULT_UNKNOWN_TTL_S, UnknownTTL
 from controllers.providers.shared.zoneclass_errors import forbid_identity_ref, invalid_parameters
 from zonemodel.field import FieldError, FieldErrorType, describe_value
@@ -411,11 +412,11 @@ def parse_address_port(text: str) -> Address:
 
 
 def is_allowed_primary(host: str, allowed: Iterable[str]) -> bool:
-    """Return whether an IP address is in a valid `allowedPrimaries` list."""
-    address = ip_address(host)
-    if isinstance(address, IPv6Address):
-        address = address.ipv4_mapped or address  # Otherwise ::/0 would allow every IPv4 address.
-    return any(address in ip_network(each) for each in allowed)
+    """Return whether an IP address is in a valid `allowedPrimaries` list.
+
+    As for health checks, a wide prefix does not include loopback, link-local or cloud metadata addresses.
+    """
+    return AllowedNetworks(tuple(map(ip_network, allowed))).allows(host)
 
 
 def _is_cascading_error(error: ErrorDetails) -> bool:

@@ -33,6 +33,9 @@ from zonemodel.snapshot import Snapshot
 
 MAX_RECORDS: Final = 200_000
 MAX_COPY_BYTES: Final = 64 * 1024 * 1024
+MAX_RDATA_BYTES: Final = 65535
+MAX_NAME_SERVERS: Final = 64
+"""The apex NS set is not paged. It is in the manifest and in the Zone's status, which every rollout rewrites."""
 MIN_INTERVAL_S: Final = 5
 """The lower bound on the primary's REFRESH and RETRY. Each successful refresh writes the zone's status."""
 MAX_INTERVAL_S: Final = 86400
@@ -116,6 +119,8 @@ class CopyBuilder:
         name_servers, entries = self._content.name_servers, self._content.build_entries()
         if not name_servers:
             raise InvalidCopyError("the zone has no NS records at its apex")
+        if len(name_servers) > MAX_NAME_SERVERS:
+            raise InvalidCopyError(f"the zone has more than {MAX_NAME_SERVERS} NS records at its apex")
         # Diffs can grow a zone without any single transfer being large.
         if len(entries) > MAX_RECORDS or sum(len(each.json) for each in entries.values()) > MAX_COPY_BYTES:
             raise InvalidCopyError(f"the zone has more than {MAX_RECORDS:,} records or {MAX_COPY_BYTES // 2**20} MiB")
@@ -173,18 +178,21 @@ class _Content:
         self._origin = origin
         self._entries = base.entries if base is not None else {}
         self._sets: dict[RecordKey, _PendingSet] = {}
+        self._added_bytes = 0
         self.name_servers: dict[str, int] = {}
         if base is not None:
             self.name_servers = {each.name: base.soa.ns_ttl or 0 for each in base.name_servers}
 
     def add(self, record: dns.rrset.RRset) -> None:
+        wire = record[0].to_wire()
+        self._count_size(record.name, wire)
         if self._is_name_server(record):
             self.name_servers[_format_name(record[0].target)] = _ttl_s(record)
             return
         pending = self._get_set(record)
         # A diff changes a TTL by replacing all records. Otherwise, the lowest one counts (RFC 2181 section 5.2).
         pending.ttl_s = min(pending.ttl_s, _ttl_s(record)) if pending.rdatas else _ttl_s(record)
-        pending.rdatas[record[0].to_digestable()] = record[0].to_wire()
+        pending.rdatas[record[0].to_digestable()] = wire
 
     def remove(self, record: dns.rrset.RRset) -> None:
         try:
@@ -198,6 +206,14 @@ class _Content:
     def build_entries(self) -> SnapshotEntries:
         updates = {key: _build_entry(key, pending) for key, pending in self._sets.items() if pending.rdatas}
         return DerivedEntries(self._entries, set(self._sets), updates)
+
+    def _count_size(self, owner: dns.name.Name, rdata: bytes) -> None:
+        """The size of a response does not bound memory, because a compressed name of 2 bytes can expand to 255."""
+        if len(rdata) > MAX_RDATA_BYTES:
+            raise InvalidCopyError(f"a record of {owner} has more than {MAX_RDATA_BYTES:,} bytes")
+        self._added_bytes += sum(map(len, owner.labels)) + len(rdata)
+        if self._added_bytes > MAX_COPY_BYTES:
+            raise InvalidCopyError(f"the transfer has more than {MAX_COPY_BYTES // 2**20} MiB of records")
 
     def _is_name_server(self, record: dns.rrset.RRset) -> bool:
         return record.rdtype == dns.rdatatype.NS and record.name == self._origin

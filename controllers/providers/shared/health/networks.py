@@ -1,4 +1,4 @@
-"""The addresses that health checks may connect to. Tenants choose the addresses, so the default is none."""
+"""The addresses that health checks and zone transfers may connect to. Tenants choose them, so the default is none."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class AllowedNetworks:
         return not self.networks and not self.public
 
     def allows(self, text: str) -> bool:
-        """Return whether a check may connect to an IP address."""
+        """Return whether the manager may connect to an IP address."""
         address = _destination(ip_address(text))
         if any(address in network for network in _NEVER):
             return False

@@ -119,6 +119,30 @@ def test_record_without_data_is_rejected() -> None:
         CopyBuilder(ORIGIN).add([*records(soa(), NS), empty])
 
 
+LONG_NAME = ".".join(["x" * 60] * 4) + "."
+
+
+@pytest.mark.parametrize(
+    ("lines", "problem"),
+    [
+        ([f"h 1 HIP 2 00 AA== {' '.join([LONG_NAME] * 300)}"], "more than 65,535 bytes"),
+        ([f"h 1 MX {number} {LONG_NAME}" for number in range(5)], "MiB of records"),
+        ([f"{'x' * 60}.{number} 1 A 192.0.2.1" for number in range(20)], "MiB of records"),
+    ],
+)
+def test_expanded_names_end_a_transfer_early(lines: list[str], problem: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(copy_module, "MAX_COPY_BYTES", 1000)
+    with pytest.raises(InvalidCopyError, match=problem):
+        CopyBuilder(ORIGIN).add(records(soa(), *lines))
+
+
+def test_apex_ns_set_is_limited() -> None:
+    servers = [f"@ 1 NS ns{number}." for number in range(64)]
+    assert len(build(*servers).name_servers) == 64
+    with pytest.raises(InvalidCopyError, match="more than 64 NS records"):
+        build(NS, *servers)
+
+
 BASE = (NS, WWW, "mail 60 MX 1 A.example.net.", "gone 60 TXT x")
 
 
@@ -274,6 +298,10 @@ async def test_only_a_greater_serial_replaces_a_valid_copy(
         (["192.0.2.1", "10.0.0.1"], ["192.0.2.0/24"]),
         (["[::ffff:10.0.0.1]:53"], ["::/0"]),
         (["ns.example.net"], ["0.0.0.0/0"]),
+        (["127.0.0.1:8080"], ["0.0.0.0/0"]),
+        (["0.0.0.0:8080"], ["0.0.0.0/0"]),
+        (["169.254.169.254:80"], ["0.0.0.0/0"]),
+        (["64:ff9b::10.0.0.1"], ["::/0"]),
     ],
 )
 def test_only_allowed_primaries_are_contacted(primaries: list[str], allowed: list[str]) -> None:
