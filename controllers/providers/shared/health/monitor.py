@@ -166,13 +166,23 @@ class HealthMonitor:
         others = self._subscriptions.setdefault(target, set())
         if subscription.state in (HealthState.PENDING, HealthState.NOT_CHECKED):
             # A new or renamed RecordSet must not send traffic to a server that is already known to be down.
-            known = next(iter(others), None)
+            known = self._find_neighbor(subscription)
             subscription.state = known.state if known else HealthState.PENDING
             subscription.message = known.message if known else ""
         spread_s = min(interval_s, len(self._subscriptions) / START_RATE_PER_S)
         self.controller.queue.add_after(target, interval_s if others else random.uniform(0, spread_s))
         others.add(subscription)
         self._targets_by_namespace[subscription.namespace][target] += 1
+
+    def _find_neighbor(self, subscription: Subscription) -> Subscription | None:
+        """Return a subscription to the same target from the same namespace.
+
+        Another tenant's state cannot be trusted: its interval and thresholds can keep a value unhealthy for hours.
+        """
+        namespace, target = subscription.namespace, subscription.target
+        if target not in self._targets_by_namespace[namespace]:
+            return None
+        return next(each for each in self._subscriptions[target] if each.namespace == namespace)
 
     def _admit_waiting(self, namespace: str) -> None:
         for subscription in list(self._over_limit.get(namespace, ())):

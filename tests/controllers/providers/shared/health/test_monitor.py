@@ -83,6 +83,15 @@ def test_a_new_record_set_starts_with_the_known_state() -> None:
     assert (late.state, late.message) == ("Unhealthy", "connection refused")
 
 
+def test_another_namespace_cannot_make_a_new_record_set_start_unhealthy() -> None:
+    checks = FakeChecks()
+    checks.down = {ONE}
+    hostile = subscribe(checks, namespace="other", failureThreshold=1, intervalSeconds=3600)
+    checks.run()
+    assert hostile.state is HealthState.UNHEALTHY
+    assert [subscribe(checks).state for _ in range(2)] == ["Pending", "Pending"]
+
+
 def test_the_limit_counts_distinct_targets_of_each_namespace() -> None:
     checks = FakeChecks(limit=1)
     first, same, waiting, gone = (subscribe(checks, each) for each in (ONE, ONE, TWO, THREE))
