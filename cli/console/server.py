@@ -36,6 +36,7 @@ from kube.text import pluralize
 from standalone.up.console_login import Login, LoginStore
 
 MAX_FORM_BYTES: Final = 8 * 2**20
+MAX_LOGIN_BYTES: Final = 4096
 LIMITS: Final = HttpLimits(connections=128, buffered_bytes=4 * MAX_FORM_BYTES, shutdown_s=1)
 COOKIE: Final = "dns-api-console"
 SAVED_SESSION_S: Final = 30 * 86400
@@ -136,7 +137,9 @@ class Console:
         return _matches(request.cookies.get(COOKIE, ""), login.session) and request.path.startswith(f"/{login.root}/")
 
     async def _login(self, request: web.Request) -> web.Response:
-        token = (await _read_form(request)).get("token", "").strip().rpartition("token=")[2]
+        # Anyone can send this form, and parsing a large one would block the console.
+        form = await _read_form(request.clone(client_max_size=MAX_LOGIN_BYTES))
+        token = form.get("token", "").strip().rpartition("token=")[2]
         login, is_saved = self._logins.current(), self._logins.is_persistent
         if not _matches(token, login.token):
             fix = "Get the current one with `dns-api console --url`." if is_saved else "It changes at every start."

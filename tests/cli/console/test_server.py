@@ -136,6 +136,8 @@ async def test_namespace_permissions_apply(
 async def test_unusual_forms(url: str, namespace: str, served_zone: str) -> None:
     async with sign_in(url) as session:
         assert (await session.send("/", {}, **{"Content-Type": "multipart/form-data; boundary=a"}))[0] == 415
+        async with session.http.post(url, data={"token": "a" * 5000}) as response:
+            assert response.status == 413
         form = {"text": "www 60 CNAME soa\nsoa 60 A 192.0.2.1\n"}
         assert "2 record sets will change" in (await session.send(f"/zones/{namespace}/zone/import", form))[1]
 
