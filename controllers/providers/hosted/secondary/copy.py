@@ -9,6 +9,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from functools import cached_property
 from typing import Final
 
 import dns.name
@@ -45,7 +46,7 @@ class InvalidCopyError(ValueError):
     """Transferred data that cannot be published."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ZoneCopy:
     """One version of a zone. `entries` lacks the SOA and the apex NS set."""
 
@@ -58,6 +59,11 @@ class ZoneCopy:
     def from_snapshot(cls, snapshot: Snapshot) -> ZoneCopy:
         entries = map(SnapshotEntry.from_record, snapshot.record_sets)
         return cls(snapshot.serial, snapshot.soa, snapshot.name_servers, {each.key: each for each in entries})
+
+    @cached_property
+    def size_bytes(self) -> int:
+        """The size of the entries in the API server."""
+        return sum(len(each.json) for each in self.entries.values())
 
     @property
     def refresh_s(self) -> int:
@@ -121,12 +127,13 @@ class CopyBuilder:
             raise InvalidCopyError("the zone has no NS records at its apex")
         if len(name_servers) > MAX_NAME_SERVERS:
             raise InvalidCopyError(f"the zone has more than {MAX_NAME_SERVERS} NS records at its apex")
-        # Diffs can grow a zone without any single transfer being large.
-        if len(entries) > MAX_RECORDS or sum(len(each.json) for each in entries.values()) > MAX_COPY_BYTES:
-            raise InvalidCopyError(f"the zone has more than {MAX_RECORDS:,} records or {MAX_COPY_BYTES // 2**20} MiB")
         soa = _build_soa(self._soa, ns_ttl_s=min(name_servers.values()))
         servers = tuple(NameServer(name=name) for name in sorted(name_servers))
-        return ZoneCopy(self._soa[0].serial, soa, servers, entries)
+        copy = ZoneCopy(self._soa[0].serial, soa, servers, entries)
+        # Diffs can grow a zone without any single transfer being large.
+        if len(entries) > MAX_RECORDS or copy.size_bytes > MAX_COPY_BYTES:
+            raise InvalidCopyError(f"the zone has more than {MAX_RECORDS:,} records or {MAX_COPY_BYTES // 2**20} MiB")
+        return copy
 
     def _add_soa(self, record: dns.rrset.RRset) -> _State:
         if record.name != self._origin:

@@ -28,6 +28,8 @@ from kube.objects import ObjectKey
 from kube.ratelimit import Backoff
 
 ALGORITHMS: Final = ("hmac-sha256", "hmac-sha384", "hmac-sha512")
+MAX_NAMESPACE_BYTES: Final = 128 * 1024 * 1024
+"""The size of all copies of one namespace. They are stored in the API server, but no quota on RecordSets covers them."""
 _RETRY: Final = Backoff(first_s=1.0, base_s=2.0, cap_s=3600.0)
 _MAX_FIRST_RETRY_S: Final = 60.0
 """Until the first transfer, there are no SOA timers, and name servers do not accept a NOTIFY."""
@@ -120,7 +122,7 @@ class Refresher:
             return None
         source = state.source
         try:
-            await self._refresh(state, source)
+            await self._refresh(key, state, source)
         except RefreshError as error:
             if state.source != source:
                 return None  # `track` has queued another attempt.
@@ -133,7 +135,7 @@ class Refresher:
         self._notify(key)
         return Requeue(state.delay_s() * random.uniform(0.9, 1.0))
 
-    async def _refresh(self, state: RefreshState, source: Source) -> None:
+    async def _refresh(self, zone: ObjectKey, state: RefreshState, source: Source) -> None:
         """Try each primary in order. Raises RefreshError."""
         addresses = require_allowed(source.primaries, source.allowed)
         key = await self._read_key(source.secret) if source.secret is not None else None
@@ -147,6 +149,7 @@ class Refresher:
             except PrimaryError as error:
                 errors[address] = error
                 continue
+            require_room(self.zones, zone, current, copy)
             if state.source == source:
                 state.copy, state.refreshed, state.primary = copy, started, str(address)
                 state.tsig_key = key.name.to_text(omit_final_dot=True) if key is not None else None
@@ -188,6 +191,19 @@ async def fetch_latest(primary: Primary, current: ZoneCopy | None, *, has_expire
         if is_ahead(serial, current.serial):
             return copy
     raise PrimaryError(f"its serial {serial} is not greater than ours, {current.serial}; raise it on the primary")
+
+
+def require_room(
+    zones: Mapping[ObjectKey, RefreshState], zone: ObjectKey, current: ZoneCopy | None, new: ZoneCopy
+) -> None:
+    """Raise RefreshError if replacing a zone's `current` copy would grow its namespace beyond MAX_NAMESPACE_BYTES."""
+    if current is not None and new.size_bytes <= current.size_bytes:
+        return
+    neighbors = (state for key, state in zones.items() if key.namespace == zone.namespace and key != zone)
+    used_bytes = sum(state.copy.size_bytes for state in neighbors if state.copy is not None)
+    if used_bytes + new.size_bytes > MAX_NAMESPACE_BYTES:
+        problem = f"The secondary zones of namespace {zone.namespace} would exceed {MAX_NAMESPACE_BYTES // 2**20} MiB."
+        raise RefreshError(Reason.PROVIDER_INVALID_REQUEST, f"{problem} Delete one, or move it to another namespace.")
 
 
 def require_allowed(primaries: Iterable[str], allowed: Collection[str]) -> list[Address]:

@@ -26,15 +26,18 @@ from controllers.providers.hosted.catalog import build_catalog, member_id
 from controllers.providers.hosted.parameters import ZoneHeader
 from controllers.providers.hosted.secondary import copy as copy_module
 from controllers.providers.hosted.secondary import primary as primary_module
+from controllers.providers.hosted.secondary import refresher as refresher_module
 from controllers.providers.hosted.secondary.copy import CopyBuilder, InvalidCopyError, ZoneCopy
 from controllers.providers.hosted.secondary.primary import Primary, PrimaryError
 from controllers.providers.hosted.secondary.refresher import (
+    Refresher,
     RefreshError,
     RefreshState,
     Source,
     fetch_latest,
     parse_key,
     require_allowed,
+    require_room,
 )
 from controllers.providers.hosted.secondary.zones import find_conversion_obstacle, follow_primary
 from kube.objects import ObjectKey
@@ -311,6 +314,36 @@ def test_only_allowed_primaries_are_contacted(primaries: list[str], allowed: lis
     ]
     with pytest.raises(RefreshError):
         require_allowed(primaries, allowed)
+
+
+def test_copies_of_a_namespace_share_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    small, large = build(NS, WWW), build(NS, WWW, "more 1 TXT x")
+    own, neighbor = ObjectKey("team", "own"), ObjectKey("team", "neighbor")
+    copies = {own: small, neighbor: small, ObjectKey("team", "new"): None, ObjectKey("other", "own"): large}
+    zones = {key: RefreshState(copy=copy) for key, copy in copies.items()}
+    monkeypatch.setattr(refresher_module, "MAX_NAMESPACE_BYTES", small.size_bytes + large.size_bytes)
+    require_room(zones, own, small, large)
+
+    zones[neighbor].copy = large
+    require_room(zones, own, large, large)  # A zone that does not grow stays fresh.
+    for current in (None, small):
+        with pytest.raises(RefreshError, match="namespace team would exceed"):
+            require_room(zones, own, current, large)
+
+
+async def test_copy_without_room_is_not_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(refresher_module, "MAX_NAMESPACE_BYTES", 1)
+    refreshed, zone, state = asyncio.Event(), ObjectKey("team", "own"), RefreshState()
+    refresher = Refresher(cast(Any, None), lambda _: refreshed.set(), lambda: NOW)
+    refresher.zones[zone] = state
+    async with serve(TRANSFER, unsign(9), None) as primary, asyncio.TaskGroup() as tasks:
+        running = tasks.create_task(refresher.controller.run())
+        refresher.track(zone, Source(DOMAIN, (str(primary.address),), ("127.0.0.1",), None), frozenset())
+        await refreshed.wait()
+        running.cancel()
+    assert state.copy is None
+    assert state.failure is not None
+    assert "would exceed" in state.failure.message
 
 
 @pytest.mark.parametrize("edit", [{"name": ""}, {"secret": ""}, {"secret": "hunter2!"}, {"algorithm": "hmac-md5"}])
