@@ -117,6 +117,8 @@ def is_own_registration(server: ServerIdentity, body: bytes) -> bool:
         renewed_at = found["metadata"]["annotations"][RENEWED_AT]
     except (ValueError, LookupError, TypeError):
         return False
+    if not isinstance(port, int) or not 1 <= port <= 65535:  # The manager sends queries to it.
+        return False
     name = registration_name(server.name, server.group)
     expected = build_endpoint_slice(name, server.name, address, port, server.group)
     expected["metadata"]["annotations"] = {RENEWED_AT: renewed_at}

@@ -138,6 +138,10 @@ def test_registration_must_be_the_servers_own() -> None:
     assert is_own_registration(server, orjson.dumps(registration()))
     for other in (registration(group="inside"), registration(server="other"), two_endpoints, {"a": 1}, [1], 1):
         assert not is_own_registration(server, orjson.dumps(other))
+    for port in (0, 65536, "53"):
+        manifest = registration()
+        manifest["ports"] = [each | {"port": port} for each in manifest["ports"]]
+        assert not is_own_registration(server, orjson.dumps(manifest))
 
 
 @pytest.mark.parametrize("text", ["", "abc", "é", JoinCode(name="a", url="b", ca="c", token="d").encode()])
