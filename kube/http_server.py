@@ -317,8 +317,8 @@ def origin_error(request: web.BaseRequest, server_names: Collection[str] = ()) -
         request: The request. Its body is not read.
         server_names: Lowercase DNS names to accept besides localhost and this machine's hostname.
     """
-    if "Origin" in request.headers or request.headers.get("Sec-Fetch-Site", "none") != "none":
-        return "requests from web pages are not allowed; use a client that sends neither Origin nor Sec-Fetch-Site"
+    if problem := web_page_error(request):
+        return problem
     host = request.headers.get("Host")
     if host is None or is_trusted_host(host, server_names):
         return None
@@ -326,6 +326,13 @@ def origin_error(request: web.BaseRequest, server_names: Collection[str] = ()) -
     if local_address and not is_loopback(local_address[0]):
         return None
     return f"the Host header {host[:300]!r} is not allowed on a loopback address; use localhost or an IP address"
+
+
+def web_page_error(request: web.BaseRequest) -> str | None:
+    """Like `origin_error`, but accept every Host header. This is enough with TLS, which prevents DNS rebinding."""
+    if "Origin" in request.headers or request.headers.get("Sec-Fetch-Site", "none") != "none":
+        return "requests from web pages are not allowed; use a client that sends neither Origin nor Sec-Fetch-Site"
+    return None
 
 
 def is_loopback(host: str) -> bool:

@@ -15,7 +15,7 @@ from aiohttp import web
 from controllers.api.update_key import DYNDNS_PATH
 from controllers.apps.update.dyndns import BadRequestError, Code, HostResult, parse_request
 from controllers.apps.update.gateway import UpdateGateway
-from kube.http_server import HttpLimits, HttpListener, origin_error
+from kube.http_server import HttpLimits, HttpListener, web_page_error
 
 _LIMITS: Final = HttpLimits(connections=256, buffered_bytes=4 * 1024 * 1024, shutdown_s=10.0)
 
@@ -64,8 +64,8 @@ async def _handle(gateway: UpdateGateway, request: web.BaseRequest) -> web.Respo
         raise web.HTTPNotFound(text=f"Send dyndns2 updates to {DYNDNS_PATH}.\n")
     if request.method != "GET":
         raise web.HTTPMethodNotAllowed(request.method, ["GET"])
-    # A browser remembers the password, and would then send it on behalf of any page. Every Host is acceptable.
-    if problem := origin_error(request, [request.url.host or ""]):
+    # A browser remembers the password, and would then send it on behalf of any page.
+    if problem := web_page_error(request):
         raise web.HTTPForbidden(text=f"{problem}\n")
     try:
         authorization = request.headers.get("Authorization", "")

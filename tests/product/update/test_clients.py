@@ -124,6 +124,7 @@ def test_keys_for_a_router_and_for_kea(tmp_path: Path) -> None:
         both = "home.example.com&myip=192.0.2.2,2001:db8::2"
         assert request(secret.replace("/", "%2F"), both) == "badauth (401)"
         assert "(403)" in request(password, both, "-H", "Sec-Fetch-Site: cross-site")
+        assert request("wrong", both, "-H", "Host: a:b") == "badauth (401)"
         assert request(password, both) == "good 192.0.2.2,2001:db8::2 (200)"
         assert str(product.dns.query("home.example.com", "A").answer[0]) == "home.example.com. 300 IN A 192.0.2.2"
         assert request(password, both) == "nochg 192.0.2.2,2001:db8::2 (200)"
