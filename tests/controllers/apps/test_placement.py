@@ -446,3 +446,10 @@ def test_provider_that_drops_the_health_check_publishes_nothing() -> None:
     failure = plan_hostname(request, without_check, inputs).failure
     assert failure is not None
     assert "ignores health checks" in failure.message
+
+
+def test_addresses_that_are_not_excluded_are_published() -> None:
+    views = Views()
+    views.ingress("one", PUBLIC, {"targets": [{"type": "IPAddress", "value": each} for each in (PRIVATE, PUBLIC)]})
+    views.view("outside", excludeNetworks=["private"])
+    assert views.targets("one") == {"outside": [PUBLIC]}

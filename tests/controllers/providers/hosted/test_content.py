@@ -18,7 +18,14 @@ from controllers.providers.hosted.zoneunit.content import (
     needs_published,
     reject_dangling_replacements,
 )
-from controllers.providers.hosted.zoneunit.snapshot import DEFAULT_TTL_S, DesiredRecordSets, RecordKey, SnapshotEntries
+from controllers.providers.hosted.zoneunit.snapshot import (
+    DEFAULT_TTL_S,
+    DerivedEntries,
+    DesiredRecordSets,
+    RecordKey,
+    SnapshotEntries,
+    changed_keys,
+)
 from controllers.providers.hosted.zoneunit.status import PENDING
 from controllers.providers.shared.dangling import DANGLING_TARGET
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, single_item
@@ -288,3 +295,12 @@ def test_new_published_entries_rebuild_only_held_names(held: bool, rebuilt: bool
 )
 def test_only_an_active_cname_can_be_a_dangling_replacement(other: dict[str, Any], found: bool) -> None:
     assert CnameReplacementFinder().has_any((build_items(item("www", deletionRequested=True), other),)) is found
+
+
+def test_derived_entries_are_compared_in_full_with_any_version_but_their_parent() -> None:
+    www, mail = single_item(item("www")).entry, single_item(item("mail")).entry
+    assert www is not None
+    assert mail is not None
+    first = DerivedEntries({}, set(), {www.key: www})
+    second = DerivedEntries(first, set(), {mail.key: mail})
+    assert (changed_keys(first, second), changed_keys({}, second)) == ([mail.key], [www.key, mail.key])

@@ -9,6 +9,7 @@ from unittest.mock import AsyncMock, Mock
 import dns.message
 import pytest
 
+from controllers.api.server_group import SERVER_GROUP_FIELD
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.delegation import DelegationResolver
@@ -16,6 +17,7 @@ from controllers.probe.round import Server
 from controllers.providers.hosted.dnssec.parent import Incomplete, ParentCheck, ParentMonitor, ParentRequest, parse_ds
 from kube.errors import Forbidden
 from kube.informer import Change
+from tests.controllers.providers.hosted.builders import zone_class
 from tests.controllers.providers.hosted.dnssec.rig import FOREIGN_DS, FakeApi, FakeUnits, zone_unit
 from tests.controllers.providers.hosted.harness import item
 
@@ -194,3 +196,11 @@ async def test_ds_record_is_noticed_although_another_server_is_silent(parents: P
     parents.public.return_value = "", (Server("public.test", (PUBLIC,)), Server("silent.test", ()))
     check = await parents.check()
     assert (check.found, check.saw_ds) == (None, True)
+
+
+async def test_our_servers_do_not_answer_for_a_parent_in_another_server_group(parents: Parents) -> None:
+    parent = zone_unit("test", status=HOSTED)
+    parents.classes[parent.spec.zone.zone_class_ref.key] = zone_class(parameters={SERVER_GROUP_FIELD: "inside"})
+    found = (await parents.check(parent)).found
+    assert found is not None
+    assert any(found.answers)
