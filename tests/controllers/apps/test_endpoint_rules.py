@@ -317,3 +317,11 @@ def test_endpoint_with_records_needs_no_targets_field(caches: Caches) -> None:
     assert validate_endpoint({"spec": spec}, None) == []
     store(caches.informers.endpoints, "one", {"spec": spec})
     assert [each.spec.type for each in caches.plan().desired] == ["TXT"]
+
+
+def test_record_set_in_the_previous_zone_stays_until_the_new_one_is_programmed(caches: Caches) -> None:
+    caches.zone("zz-old", spec={"domainName": "test"})
+    old = caches.record_set(spec=IN_OLD_ZONE)
+    assert list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})) == []
+    caches.record_set(caches.plan().desired[0].key.name, status=PROGRAMMED)
+    assert list(find_orphans(caches.inputs(), {HOSTNAME: [caches.plan()]})) == [old]

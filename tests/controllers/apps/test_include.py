@@ -250,3 +250,10 @@ async def test_only_a_problem_is_retried_on_a_timer(zones: Zones) -> None:
     assert await zones.reconciler.reconcile(INSIDE) is None
     zones.zone("inside", spec={"include": {"name": "missing"}})
     assert await zones.reconciler.reconcile(INSIDE) is not None
+
+
+def test_terminating_copy_is_replaced_and_not_deleted_again(zones: Zones) -> None:
+    zones.copy(**DELETING)
+    assert zones.outcome() == ""
+    zones.original()
+    assert zones.outcome() == "create"

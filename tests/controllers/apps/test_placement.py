@@ -342,7 +342,7 @@ def test_large_labels_of_one_route_do_not_displace_those_of_others() -> None:
     small, large = (Origin(kind=SourceKind.HTTP_ROUTE, labels={"a": "b" * size}) for size in (1, 1000))
     omitted = Origin(kind=SourceKind.HTTP_ROUTE, labels_omitted=True)
     assert limit_origins([large, small, small], 600) == (small, omitted)
-    assert limit_origins([omitted], 600) == (omitted,)
+    assert limit_origins([omitted], 600) == limit_origins([omitted, large], 600) == (omitted,)
     many = [Origin(kind=SourceKind.HTTP_ROUTE, labels={"a": str(number)}) for number in range(40)]
     assert limit_origins(many, 10**6)[13:] == (omitted,)
 

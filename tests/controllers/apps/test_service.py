@@ -77,11 +77,11 @@ async def test_restart_deletes_records_of_deleted_service(harness: Harness) -> N
 
 async def test_invalid_hostname_is_skipped_and_reported_in_status(harness: Harness) -> None:
     await harness.zone("zone", "example.test")
-    await harness.service("shop", "shop.example.test,bad_name.example.test", "192.0.2.1")
+    await harness.service("shop", "shop.example.test,bad..name.example.test", "192.0.2.1")
     await harness.until_records(RECORD)
-    await harness.until_reason(SHOP.name, "bad_name.example.test", "False/InvalidHostname")
+    await harness.until_reason(SHOP.name, "bad..name.example.test", "False/InvalidHostname")
     await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "shop.example.test"})
-    await harness.until_reason(SHOP.name, "bad_name.example.test", "")
+    await harness.until_reason(SHOP.name, "bad..name.example.test", "")
 
 
 async def test_unowned_endpoint_is_not_modified_or_deleted(harness: Harness) -> None:

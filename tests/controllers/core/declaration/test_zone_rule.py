@@ -141,7 +141,7 @@ def test_zone_unit_of_another_provider_is_not_reused() -> None:
 
 def large() -> list[Any]:
     """Return enough RecordSets to need two parts."""
-    values = [f"{number:03}" + "x" * 1000 for number in range(300)]
+    values = [f"{number:03}" + "x" * 1000 for number in range(25)]
     return [
         record_set(f"r{number}", f"w{number}", type="TXT", txt={"values": values}, metadata={"uid": f"u{number}"})
         for number in range(3)

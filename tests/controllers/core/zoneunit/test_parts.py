@@ -202,3 +202,14 @@ def test_view_shares_the_mappings_that_a_write_does_not_change() -> None:
     edited = second.model_copy(update={"ttl": 5})
     spec = before.spec.model_copy(update={"record_sets": (first, edited)})
     assert view.updated([replace(before, spec=spec)])[0].items[second.key] is edited
+
+
+def test_item_stays_when_one_of_two_parts_drops_it() -> None:
+    claim = record_set("www")
+    composed = compose(inputs(claim))
+    assert composed.parts is not None
+    old_part, new_part = (unit(composed.parts[0].model_copy(update={"part": part})) for part in (0, 1))
+    during_move, _ = EMPTY.updated([old_part, new_part])
+    emptied = unit(old_part.spec.model_copy(update={"record_sets": ()}))
+    after_move, _ = during_move.updated([emptied, new_part])
+    assert (after_move.part_of, after_move.items.keys()) == ({claim.key: 1}, {claim.key})

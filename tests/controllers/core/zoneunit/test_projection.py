@@ -13,7 +13,9 @@ from controllers.api.condition import (
     Condition,
     ConditionResult,
     ConditionStatus,
+    ConditionType,
     Reason,
+    build_condition,
     changed_conditions,
     condition_false,
     find_condition,
@@ -24,7 +26,12 @@ from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus
 from controllers.core.zoneunit.compose import compose
 from controllers.core.zoneunit.guard import BLOCKED_BY_GUARD
 from controllers.core.zoneunit.parts import build_item
-from controllers.core.zoneunit.projection import project_record_set, project_zone, strip_provider_status
+from controllers.core.zoneunit.projection import (
+    _accepted_condition,
+    project_record_set,
+    project_zone,
+    strip_provider_status,
+)
 from kube.objects import ObjectKey
 from tests.controllers.core.build import EARLIER, NOW, ZONE, condition, deleting, inputs, record_set, units, zone
 
@@ -366,3 +373,9 @@ def test_warning_does_not_hide_why_the_provider_rejects_a_record_set(
     item = build_item(claim)
     status = project(claim, replace(ACCEPTED, message="A warning."), item, result(item, reported))
     assert condition_of(status, "Accepted") == expected
+
+
+@pytest.mark.parametrize(("of_core", "expected"), [("", "From the provider."), ("From core.", "From core.")])
+def test_warning_of_the_provider_is_shown_unless_core_has_one(of_core: str, expected: str) -> None:
+    reported = build_condition(ConditionType.ACCEPTED, replace(ACCEPTED, message="From the provider."), 1)
+    assert _accepted_condition(replace(ACCEPTED, message=of_core), [reported], 1).message == expected

@@ -165,3 +165,12 @@ def test_finalizer_failure_keeps_a_new_part_that_has_other_items() -> None:
     parts = apply_finalizer_failures(replace(composed, parts=desired), {failed.key: "no"}).parts
     assert parts is not None
     assert [item.key for item in parts[1].record_sets] == [other.key]
+
+
+def test_failure_of_another_part_is_reported_on_its_record_sets() -> None:
+    claim = record_set("www")
+    composed = compose(inputs(claim))
+    assert composed.parts is not None
+    desired = {1: composed.parts[0].model_copy(update={"part": 1})}
+    failed = apply_write_failures(replace(composed, parts=desired), {1: WriteFailure(1, Invalid("no"), None)})
+    assert failed.record_results[claim.key].reason is Reason.RECONCILE_ERROR

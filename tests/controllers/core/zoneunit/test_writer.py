@@ -16,7 +16,7 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
-from controllers.core.zoneunit.writer import EXPECTATION_TIMEOUT_S, Expectations, ZoneUnitWriter
+from controllers.core.zoneunit.writer import EXPECTATION_TIMEOUT_S, Expectations, ZoneUnitWriter, _differs
 from kube.client import Client, PropagationPolicy
 from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
 from kube.objects import ResourceRef
@@ -310,3 +310,9 @@ async def test_write_is_marked_only_if_a_dynamic_update_changes_several_parts(se
     await ZoneUnitWriter(client, Expectations()).write_zone_units(given, replace(compose(given), parts=desired))
     assert "change example" in client.requested
     assert any(WRITE_IN_PROGRESS in str(operations) for operations in client.patches) is is_marked
+
+
+def test_part_that_has_lost_its_finalizer_is_written_although_its_spec_is_current() -> None:
+    (stored,) = units(compose(inputs(record_set("www"))), metadata={"finalizers": [CORE_FINALIZER]})
+    assert not _differs(stored, stored.spec)
+    assert _differs(replace(stored, meta=replace(stored.meta, finalizers=())), stored.spec)

@@ -182,3 +182,11 @@ def test_first_write_after_a_conflict_is_not_a_drift_repair() -> None:
 def test_codec_cannot_report_a_peer_conflict_without_peers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(FakeCodec, "peer_conflict", lambda *_, **__: "The routing policies differ.")
     assert published(a()).names == ["www"]
+
+
+def test_foreign_records_are_not_reported_as_retained_while_a_deletion_is_rejected() -> None:
+    cluster = published(a())
+    cluster.service.records.append(Record("foreign", OTHER_ADDRESS))
+    cluster.service.rejections = {"www": INVALID}
+    cluster.apply(a(deleting=True))
+    assert record_events(cluster) == []
