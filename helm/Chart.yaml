@@ -1,6 +1,6 @@
 apiVersion: v2
 name: dns-api
-description: Manage DNS as Kubernetes resources with a built-in authoritative name server, Route 53 or Cloudflare
+description: Manage DNS as Kubernetes resources with a built-in authoritative name server or your DNS service
 type: application
 version: 0.1.0
 appVersion: 0.1.0

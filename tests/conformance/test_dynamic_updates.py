@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, contextmanager
 from functools import partial
 from itertools import count
@@ -92,6 +92,13 @@ class Scenario:
 
     def send(self, *lines: str) -> str:
         return self.run(self.updater.send(*lines))
+
+    def sign(self, *lines: str) -> Callable[[], Coroutine[Any, Any, str]]:
+        """Return a function that sends one signed update again and again.
+
+        Call this while a gateway runs. One that starts later distrusts signatures from the second of the key's creation.
+        """
+        return partial(self.updater.send_wire, self.updater.build(*lines).to_wire())
 
     def served(self) -> list[int]:
         """Return the number of records at `added`, `changed` and `deleted`."""
@@ -198,8 +205,8 @@ def test_admission_denial_rolls_back_earlier_writes(harness: Harness, monkeypatc
 
 def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     scenario = Scenario(harness, "hosted")
-    replay = partial(scenario.updater.send_wire, scenario.updater.build("absent added", UPDATE[0]).to_wire())
     with scenario.gateway():
+        replay = scenario.sign("absent added", UPDATE[0])
         assert [scenario.run(replay()) for _ in range(2)] == ["NOERROR"] * 2
         assert scenario.send("delete added") == scenario.run(replay()) == "NOERROR"
     with scenario.gateway():
@@ -213,8 +220,8 @@ def test_replay_changes_nothing_even_after_a_restart(harness: Harness, monkeypat
 
 def test_update_that_failed_is_not_applied_by_a_replay(harness: Harness) -> None:
     scenario = Scenario(harness, "hosted")
-    replay = partial(scenario.updater.send_wire, scenario.updater.build("present changed", UPDATE[0]).to_wire())
     with scenario.gateway():
+        replay = scenario.sign("present changed", UPDATE[0])
         assert scenario.run(replay()) == "NXDOMAIN"
         assert scenario.send(*INITIAL) == "NOERROR"
         assert scenario.run(replay()) == "NXDOMAIN"
@@ -226,8 +233,6 @@ def test_update_that_failed_is_not_applied_by_a_replay(harness: Harness) -> None
 @pytest.mark.parametrize("is_running", [True, False])
 def test_replay_changes_nothing_after_the_key_is_recreated(harness: Harness, is_running: bool) -> None:
     scenario = Scenario(harness, "hosted")
-    with mock.patch("time.time", return_value=time.time() + (0 if is_running else -5)):
-        wire = scenario.updater.build(UPDATE[0]).to_wire()
 
     def recreate_key() -> None:
         scenario.run(harness._client.delete(UPDATE_KEYS, **key_of(scenario.update_key)))
@@ -235,16 +240,19 @@ def test_replay_changes_nothing_after_the_key_is_recreated(harness: Harness, is_
 
     if is_running:
         with scenario.gateway():
-            assert scenario.run(scenario.updater.send_wire(wire)) == scenario.send("delete added") == "NOERROR"
+            replay = scenario.sign(UPDATE[0])
+            assert scenario.run(replay()) == scenario.send("delete added") == "NOERROR"
             recreate_key()
             for _ in harness.poll(lambda: "the new key"):
                 if scenario.send("absent added") == "NOERROR":
                     break
-            scenario.run(scenario.updater.send_wire(wire))
+            scenario.run(replay())
     else:
+        with mock.patch("time.time", return_value=time.time() - 5):
+            replay = scenario.sign(UPDATE[0])
         recreate_key()  # No gateway has seen the status of the key for which the update was signed.
     with scenario.gateway():
-        assert scenario.run(scenario.updater.send_wire(wire)) == ("NOERROR" if is_running else "BADTIME")
+        assert scenario.run(replay()) == ("NOERROR" if is_running else "BADTIME")
     assert scenario.served() == [0, 0, 0]
 
 

@@ -205,10 +205,10 @@ async def test_manifest_modified_during_downtime_is_repaired(env: Harness) -> No
 async def test_oversized_status_reports_reconcile_error(env: Harness) -> None:
     await env.start_servers("ns-a")
     await env.zone_class()
-    # With status and managedFields, this ZoneUnit exceeds the object size limit.
-    await env.unit("zone", [item(f"n{number}") for number in range(1500)])
+    # With its status, this ZoneUnit exceeds the object size limit.
+    await env.unit("zone", [item(f"n{number}") for number in range(3000)])
     await env.wait_until(lambda: _reason(env) == "ReconcileError")
-    assert len(env.servers["ns-a"].records(ZONE)) == 1500
+    assert len(env.servers["ns-a"].records(ZONE)) == 3000
 
 
 def _reason(env: Harness) -> str | None:
