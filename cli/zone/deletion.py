@@ -15,6 +15,7 @@ from cli.record.store import Owner, Record, find_owner, is_included
 from cli.zone.lifecycle import delete_dedicated_class
 from cli.zone.manifests import Manifest, zone_ref_key
 from cli.zone.undelete import annotate_zone
+from cli.zone.views import list_other_views
 from controllers.api.group import CONFIRM_CHANGE, RECORD_SETS, ZONES
 from controllers.api.update_key import UPDATE_KEYS
 from kube.client import Client
@@ -27,6 +28,7 @@ class Deletion:
     zone: Manifest
     records: Sequence[Record] = ()
     warnings: Sequence[str] = ()
+    has_other_views: bool = False
 
     @property
     def own_records(self) -> list[Record]:
@@ -35,7 +37,8 @@ class Deletion:
 
     @property
     def subject(self) -> str:
-        return f"zone {self.zone['spec']['domainName']}"
+        view = f" ({ObjectKey.parse(self.zone)})" if self.has_other_views else ""
+        return f"zone {self.zone['spec']['domainName']}{view}"
 
     @property
     def owners(self) -> list[tuple[str, Owner]]:
@@ -54,7 +57,14 @@ async def plan_deletion(client: Client, zone: Manifest, records: Sequence[Record
         keys = await Reader(client, zone["metadata"]["namespace"]).list_visible(UPDATE_KEYS)
         for key in (ObjectKey.parse(each) for each in keys if zone_ref_key(each) == ObjectKey.parse(zone)):
             warnings.append(f"the update key {key} is kept, and works again if you create the zone again")
-    return Deletion(zone, records, warnings)
+    views: list[Manifest] = []
+    with suppress(Forbidden):
+        views = await list_other_views(client, zone)
+    for view in views:
+        if view["spec"].get("include", {}).get("name") == zone["metadata"]["name"]:
+            key = ObjectKey.parse(view)
+            warnings.append(f"Zone {key} keeps serving the included records until `dns-api zone include {key} none`")
+    return Deletion(zone, records, warnings, has_other_views=bool(views))
 
 
 async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> None:

@@ -11,10 +11,12 @@ import typer
 from cli.record.changes import ZoneEditor
 from cli.record.store import Record, find_owner
 from cli.zone.convergence import RecordsPlan, plan_records
+from cli.zone.deletion import plan_deletion
 from cli.zone.history import RollbackPlan, _Planner
 from cli.zone.import_command import TargetFlags
 from cli.zone.lifecycle import find_zone
 from controllers.api.endpoint import MANAGED_BY_LABEL
+from controllers.api.group import ZONES
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.core.history.controller import _find_source
 from kube.objects import ObjectKey, ObjectMeta
@@ -91,6 +93,24 @@ async def test_server_group_selects_the_view_of_an_import(name: str | None, grou
     client = Mock(list=AsyncMock(return_value=Mock(items=[ZONE, inside])))
     result = await find_zone(cast("Any", client), DOMAIN, "n", name, group)
     assert (result["metadata"]["name"] if result else None) == found
+
+
+@pytest.mark.parametrize(
+    ("other", "subject", "warnings"),
+    [
+        ({"domainName": "b.test"}, "zone a.test", 0),
+        ({}, "zone a.test (n/zone)", 0),
+        ({"include": {"name": "zone"}}, "zone a.test (n/zone)", 1),
+    ],
+)
+async def test_deletion_names_the_view_and_those_that_include_it(
+    other: dict[str, Any], subject: str, warnings: int
+) -> None:
+    view = zone(DOMAIN, "inside", namespace="n")
+    view["spec"] |= other
+    client = Mock(list=AsyncMock(side_effect=lambda ref, **_: Mock(items=[ZONE, view] if ref == ZONES else [])))
+    deletion = await plan_deletion(cast("Any", client), ZONE, [])
+    assert (deletion.subject, len(deletion.warnings)) == (subject, warnings)
 
 
 def test_server_group_of_an_import_is_never_ignored() -> None:

@@ -68,6 +68,8 @@ def find_include_problem(zone: Zone, source: Zone | None) -> str | None:
     """Return why a Zone cannot follow the one that it includes."""
     if source is None:
         return "The Zone in spec.include does not exist in this namespace. Create it, or remove spec.include."
+    if source.deleting:  # Its records may only be moving to a Zone with another name.
+        return f"Zone {source.key} in spec.include is being deleted. Include another Zone, or remove spec.include."
     if source.spec.domain_name != zone.spec.domain_name:
         return f"Zone {source.key} in spec.include has another domain. Include a Zone for {zone.spec.domain_name}."
     for each in (zone, source):

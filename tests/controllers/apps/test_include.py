@@ -148,6 +148,8 @@ def test_copies_stay_while_the_included_zone_is_unusable_and_go_with_the_setting
     zones.copy()
     zones.copy("going", **DELETING)
     zones.member("own", {"name": "own"})
+    zones.zone(**DELETING)
+    assert zones.outcome() == "warn"
     zones.zone(spec={"domainName": "other.test"})
     assert zones.outcome() == "warn"
     zones.zone(spec={"secondary": {"primaries": ["192.0.2.1"]}})

@@ -325,7 +325,8 @@ def _decide_active(view: HostedView, main: ZoneUnit, binding: ProviderBinding) -
         domain = main.spec.zone.domain_name
         conflict = condition_false(
             Reason.PROVIDER_CONFLICT,
-            f"Zone {winner} already uses {domain}. Only one Zone can serve a domain.",
+            f"Zone {winner} already uses {domain}. Only one Zone can serve a domain. "
+            "For a second view, use another server group.",
         )
         return PublishDecision(PublishAction.CONFLICT, accepted, conflict)
     if parameters is None:
