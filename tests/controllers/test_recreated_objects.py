@@ -16,7 +16,7 @@ from tests.controllers.core import build
 
 @pytest.mark.parametrize("keys_for", [SourceController._map_endpoint, CoreReconciler._keys_for_waiver])
 def test_new_uid_is_not_a_status_only_update(keys_for: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    old: Any = replace(build.zone(), spec=MagicMock())
+    old: Any = replace(build.zone(), spec=MagicMock(), status=MagicMock())
     new = replace(old, meta=replace(old.meta, uid="recreated"))
     owner = MagicMock()
     monkeypatch.setattr("controllers.apps.source.controller.find_owner", lambda _, meta: meta.key)

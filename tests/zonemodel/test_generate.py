@@ -29,7 +29,7 @@ def lines(body: str) -> list[str]:
         ("10-10 ${0,7,n}.p PTR ${0,7,N}.q", ["a.0.0.0.p 60 IN PTR A.0.0.0.q.k.test."]),
         ("300-300 ${0,1,n} TXT x", ['c.2.1 60 IN TXT "x"']),
         ('1-1 a TXT "$$" "\\$" "\\\\"', ['a 60 IN TXT "$" "$" "\\\\"']),
-        ("5-5 a TXT x ; $ of them", ['a 60 IN TXT "x"']),
+        ("5-5 a TXT x ; $ of them", ['a 60 IN TXT "x" ; 5 of them']),
     ],
 )
 def test_generate_substitutes_counter_with_modifiers(line: str, expected: list[str]) -> None:

@@ -46,7 +46,7 @@ def test_type_codes_match_iana_registry() -> None:
 
 
 def test_every_type_has_a_body_field() -> None:
-    assert {"rdata", *map(str.lower, MODELS)} == set(RecordBodies.model_fields)
+    assert {"rdata", "spelling", *map(str.lower, MODELS)} == set(RecordBodies.model_fields)
 
 
 @given(st.lists(st.ip_addresses(v=4), min_size=1, max_size=5))
