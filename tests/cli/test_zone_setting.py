@@ -188,9 +188,9 @@ def test_settings_are_in_effect_once_every_live_server_has_them() -> None:
     ]
     assert not check_snapshot(header, [], snapshot | {"status": {}}).reached
     assert check_snapshot(header, [], None).terminal
-    edits: dict[str, list[str]]
-    for edits in ({"soa-retry": ["1"]}, {"name-server": ["a.test"]}, {"allow-transfer": []}, {"notify": ["::1"]}):
-        wanted = head_from_parameters(edit_spec(SPEC, edits)["parameters"], DOMAIN)
+    edits = {"soa-retry": ["1"], "name-server": ["a.test"], "allow-transfer": [], "notify": ["::1"]}
+    for name, values in edits.items():
+        wanted = head_from_parameters(edit_spec(SPEC, {name: values})["parameters"], DOMAIN)
         assert not check_snapshot(wanted, [], snapshot).reached
 
 

@@ -212,4 +212,5 @@ def test_item_stays_when_one_of_two_parts_drops_it() -> None:
     during_move, _ = EMPTY.updated([old_part, new_part])
     emptied = unit(old_part.spec.model_copy(update={"record_sets": ()}))
     after_move, _ = during_move.updated([emptied, new_part])
-    assert (after_move.part_of, after_move.items.keys()) == ({claim.key: 1}, {claim.key})
+    assert after_move.part_of == {claim.key: 1}
+    assert list(after_move.items) == [claim.key]
