@@ -240,7 +240,8 @@ def test_kustomization_installs_and_uninstalls(kubectl: Command) -> None:
     kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", definitions)
     kubectl.ok("wait", "--for=condition=Established", "-f", definitions, "--timeout=25s")
     kubectl.ok("apply", "--server-side", "-k", overlay)
-    assert len(kubectl.ok("get", "providers", "-o", "name").split()) == len(PROVIDERS)
+    # The webhook provider has no component, because its sidecars and endpoints differ in every installation.
+    assert len(kubectl.ok("get", "providers", "-o", "name").split()) == len(set(PROVIDERS) - {"webhook"})
     kubectl.ok("delete", "-k", overlay, "-l", "app.kubernetes.io/name=dns-api", "--timeout=25s")
     assert kubectl.ok("get", "providers,validatingwebhookconfigurations", "-o", "name") == ""
     assert kubectl.with_namespace(NAMESPACE).ok("get", "deployments,services,serviceaccounts", "-o", "name") in (
