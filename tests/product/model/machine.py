@@ -561,6 +561,7 @@ class Operations(ActionMachine):
         self.keys, self.revisions = dict(self.backup.keys), dict(self.backup.revisions)
         self.last_served = None  # The serial can go back if it grew by more than one per second.
         self._restore(self.backup.zone, self.backup.signing)
+        self.up.apply(*map(documents.namespace, TENANTS))  # A backup has only the namespaces that were in use.
 
     def _restore(self, zone: Zone, signing: Signing, *, one_zone: bool = False) -> None:
         assert self.backup
