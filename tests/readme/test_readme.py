@@ -115,7 +115,7 @@ def test_documented_manifests_pass_admission(tmp_path: Path) -> None:
         if re.match("apiVersion: (?!kustomize|cert-manager)", block)
     ]
     with run_up(tmp_path, *EXAMPLE) as (shell, _):
-        shell.ok("kubectl create namespace team")
+        shell.ok("kubectl create namespace team && kubectl create namespace dns")
         shell.ok(f"kubectl apply --server-side --force-conflicts -f '{ROOT}/crds/providers'")
         # The guide's Zone has the same name as the running example.
         stdin = "---\n".join(manifests).replace("metadata: {name: example.com}", "metadata: {name: other}")
