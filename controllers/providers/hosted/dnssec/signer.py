@@ -273,9 +273,10 @@ class ZoneSigner:
 
     def _signatures_of_unchanged_rrsets(self, name: str, previous: _PreviousZone) -> list[bytes]:
         # Only the first update of a signer has a previous zone. A restart or a change of keys or clock creates a signer.
-        is_first_update = bool(previous)
-        if is_first_update:
-            # The SOA is signed only when a new snapshot is written. New signatures at the apex force one.
+        has_previous_zone = bool(previous)
+        if has_previous_zone:
+            # The clock margin has an end only after a clock jump, which may have made the SOA's signature invalid.
+            # The SOA is signed only when a new snapshot is written, and new signatures at the apex force one.
             clock_has_jumped = self.config.clock_margin.until_s is not None
             if name == APEX and clock_has_jumped:
                 return []
