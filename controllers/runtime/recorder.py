@@ -48,8 +48,8 @@ class EventType(StrEnum):
 class EventPolicy:
     """Queue size, global and per-object rate limits, and the window for aggregating repeats.
 
-    The `normal_` limits apply to the Normal Events of one kind of object in one namespace. Without them, a bulk load
-    writes more Events than RecordSets, and they delay every Warning.
+    The `normal_` limits apply to the Normal Events of one reason and kind of object in one namespace. Without them, a
+    bulk load writes more Events than RecordSets, and they delay every Warning.
     """
 
     max_pending: int = 2000
@@ -148,7 +148,7 @@ class EventRecorder:
     ) -> None:
         """Queue an Event about `regarding`, optionally referencing a `related` object."""
         event_key = _EventKey(regarding, EventType(type), reason, message[:_MAX_MESSAGE_CHARS], related)
-        now, group = self._clock(), (regarding.namespace, regarding.kind)
+        now, group = self._clock(), (regarding.namespace, regarding.kind, reason)
         if (pending := self._pending.get(event_key)) is not None:
             pending.count += 1
             pending.last = now

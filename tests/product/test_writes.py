@@ -26,7 +26,9 @@ async def test_edit_writes_only_record_set_zone_unit_and_hosted_zone(harness: Ha
     edited = claim(MANY[7].owner, "A", "198.51.100.1")
     await harness.publish(edited)
     written = await writes_since(harness.client, start, SETTLED_S, harness.namespace)
-    touched = {("RecordSet", edited.name), ("ZoneUnit", ZONE), ("HostedZone", ZONE)}
+    # The part that holds the record set depends on the order in which the RecordSets arrived.
+    (part,) = (key.name for kind, key in written if kind == "ZoneUnit")
+    touched = {("RecordSet", edited.name), ("ZoneUnit", part), ("HostedZone", ZONE)}
     assert written.keys() == {(kind, ObjectKey(harness.namespace, name)) for kind, name in touched}
     assert max(written.values()) <= SPEC_AND_STATUS
 

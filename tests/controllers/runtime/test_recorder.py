@@ -203,3 +203,5 @@ async def test_bulk_of_normal_events_is_dropped_without_affecting_others(client:
     assert record("team-a", "RecordSet", "broken", EventType.WARNING) == 4
     assert record("team-a", "Zone", "example") == 5
     assert record("team-b", "RecordSet", "r0") == 6
+    recorder.event(ObjectReference("x.io/v1", "RecordSet", "team-a", "r4"), EventType.NORMAL, "Adopted", "")
+    assert recorder.pending == 7, "routine Events must not crowd out a rare one"
