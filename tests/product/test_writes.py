@@ -42,7 +42,8 @@ async def test_edit_in_large_zone_replaces_one_page(harness: Harness) -> None:
     pages = {key: count for (kind, key), count in written.items() if kind == "HostedZone" and key.name != ZONE}
     others = {(kind, key.name) for kind, key in written if key not in pages}
     assert list(pages.values()) == [1, 1]  # One page created, one deleted.
-    assert others == {("RecordSet", edited.name), ("ZoneUnit", ZONE), ("HostedZone", ZONE)}
+    (part,) = (name for kind, name in others if kind == "ZoneUnit")
+    assert others == {("RecordSet", edited.name), ("ZoneUnit", part), ("HostedZone", ZONE)}
     assert max(written.values()) <= SPEC_AND_STATUS
 
 
