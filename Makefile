@@ -206,7 +206,7 @@ bench-qps: setup ## Compare query throughput with NSD, Knot, BIND and PowerDNS, 
 bench-tools: setup
 	@tools/system-packages bench/system-packages.txt
 
-bench-summary bench-admission bench-command bench-dnssec bench-edit bench-import bench-rfc2136 bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
+bench-summary bench-admission bench-command bench-dnssec bench-edit bench-import bench-rfc2136 bench-routing bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint: bench-%: bench-tools ## Run one benchmark
 	@$(BIN)/python -m bench $*
 
 .PHONY: bench-cluster-edit bench-sizing bench-command bench-peers
