@@ -140,6 +140,7 @@ def _parse_value(kind: RecordType, text: str, field: str) -> str:
 
 
 def _with_weight(kind: RecordType, members: Sequence[Member], text: str) -> list[Member]:
+    """Apply ID=WEIGHT, VALUES=WEIGHT or ID=VALUES=WEIGHT, changing the member with that ID or those values, if any."""
     subject, _, weight = text.rpartition("=")
     if not subject or not weight.isdecimal():
         raise ValueError(f"a weight must be {WEIGHT_SYNTAX}, got {text!r}")
@@ -198,14 +199,22 @@ def possible_answers(spec: Spec, status_data: Mapping[str, Any] | None) -> list[
     """
     kind, routing = RecordType(spec["type"]), routing_of(spec)
     body = body_values(kind, RecordBodies.model_validate(spec))
-    members = [member for _, member in members_of(routing)]
-    # A weight of 0 drains a member.
-    active = [each for each in members if each.get("weight") != 0] or members
-    groups = [[canonical_value(kind, value, ROUTING) for value in listed_values(each)] or body for each in active]
-    served = [each.value for each in read_health(status_data) if each.served] if "healthCheck" in routing else []
-    served = served or sorted(
-        {value for group in groups or [body] for value in group}, key=lambda each: each not in body
-    )
+    groups = _values_of_active_members(kind, routing, body)
+    served = []
+    if "healthCheck" in routing:
+        served = [each.value for each in read_health(status_data) if each.served]
+    if not served:
+        # Without health results, every value is served. Those of the body come first, because a CNAME has only one.
+        values = {value for group in groups or [body] for value in group}
+        served = sorted(values, key=lambda each: each not in body)
     transferred = served[:1] if kind is RecordType.CNAME else served
     answers = [frozenset(transferred), *(frozenset(group).intersection(served) for group in groups)]
     return [each for each in answers if each]
+
+
+def _values_of_active_members(kind: RecordType, routing: Mapping[str, Any], body: Sequence[str]) -> list[Sequence[str]]:
+    """Return the values of each member that gets traffic. A member that lists none answers with the body."""
+    members = [member for _, member in members_of(routing)]
+    # A weight of 0 drains a member, unless all have it.
+    active = [each for each in members if each.get("weight") != 0] or members
+    return [[canonical_value(kind, value, ROUTING) for value in listed_values(each)] or body for each in active]

@@ -5,7 +5,7 @@ EndpointRecordSetConversion is a create-only API, like TokenReview: its objects 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import cached_property
@@ -274,17 +274,22 @@ def _merge_routing(options: Iterable[EndpointOptions]) -> EndpointRouting | None
     routings = [each.routing or EndpointRouting() for each in options]
     checks = sorted({check for each in routings for check in each.health_checks or ()})
     backup = sorted({target for each in routings for target in each.backup or ()}, key=lambda each: each.value)
-    sets = {member for each in routings for member in each.sets or ()}
-    if sets and not all(each.sets for each in routings):
-        sets.add(RoutingSet())  # It stands for the sources without a set identifier.
-    if not checks and not backup and not sets:
-        return None
-    ordered = sorted(sets, key=lambda each: (each.id or "", each.model_dump_json()))
-    return EndpointRouting(
+    # Two checks show a disagreement, and one set above the limit shows an excess. More would fail validation here.
+    merged = EndpointRouting(
         health_checks=tuple(checks[:2]) or None,
         backup=tuple(backup[:MAX_CHECKED_VALUES]) or None,
-        sets=tuple(ordered[: MAX_MEMBERS + 1]) or None,
+        sets=tuple(_merge_routing_sets(routings)[: MAX_MEMBERS + 1]) or None,
     )
+    return None if merged == EndpointRouting() else merged
+
+
+def _merge_routing_sets(routings: Sequence[EndpointRouting]) -> list[RoutingSet]:
+    """Return the distinct sets in a stable order. An empty set stands for the sources without a set identifier."""
+    sets = {member for each in routings for member in each.sets or ()}
+    has_plain_source = not all(each.sets for each in routings)
+    if sets and has_plain_source:
+        sets.add(RoutingSet())
+    return sorted(sets, key=lambda each: (each.id or "", each.model_dump_json()))
 
 
 class EndpointRecords(Model):

@@ -51,6 +51,23 @@ def test_edits_change_only_what_they_name() -> None:
     assert edited(RoutingEdit(replacement="off")) == {}
 
 
+def test_a_member_can_get_other_values() -> None:
+    both = edited(RoutingEdit(weights=[f"blue={ONE},{TWO}=70"]))["weighted"][0]
+    assert both == {"id": "blue", "weight": 70, "values": [ONE, TWO]}
+
+
+def test_a_member_without_values_outlasts_the_removal_of_one() -> None:
+    routing = {"latency": [{"id": "eu", "region": "eu-west-1"}]}
+    before, after = spec(ONE, TWO, routing=routing), spec(ONE, routing=routing)
+    assert edit_routing(RecordType.A, before, after, NO_EDIT) == routing
+
+
+@pytest.mark.parametrize(("weights", "expected"), [((0, 1), [{TWO}, {TWO}]), ((0, 0), [{ONE, TWO}, {ONE}, {TWO}])])
+def test_verify_expects_a_drained_member_only_if_all_are(weights: tuple[int, int], expected: list[set[str]]) -> None:
+    members = [member | {"weight": weight} for member, weight in zip(ROUTING["weighted"], weights, strict=True)]
+    assert possible_answers(spec(ONE, TWO, routing={"weighted": members}), None) == expected
+
+
 @pytest.mark.parametrize(
     ("edit", "addresses", "message"),
     [
@@ -58,6 +75,8 @@ def test_edits_change_only_what_they_name() -> None:
         (RoutingEdit("www"), (), "invalid health check"),
         (RoutingEdit(backup=["::1"]), (), "IPv4 address"),
         (RoutingEdit(weights=[ONE]), (), "VALUE=WEIGHT"),
+        (RoutingEdit(weights=["=5"]), (), "VALUE=WEIGHT"),
+        (RoutingEdit(weights=["blue=-5"]), (), "VALUE=WEIGHT"),
         (RoutingEdit(replacement="weighted: 1"), (), "YAML mapping"),
     ],
 )

@@ -185,7 +185,8 @@ def _require_managed(name: str, code: int, content: Content) -> None:
     subject = f"{name} {type_name(code)}"
     if content.adoptable:
         raise RejectedError(
-            f"{subject} was not created by a dynamic update. Set spec.adopt of the key to take it over."
+            f"{subject} was not created by a dynamic update. Set spec.adopt of the key to take it over, "
+            "unless a source, an included Zone or a GitOps tool manages it."
         )
     if content.generated:
         raise RejectedError(f"{subject} comes from the ZoneClass or the provider, so an update cannot change it.")
