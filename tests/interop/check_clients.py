@@ -128,11 +128,13 @@ def wait_until_registered(shell: Shell, leases: dict[str, str]) -> None:
     shell.ok("kubectl wait recordsets --all --for=condition=Programmed")
 
 
-def test_kea_changes_imported_leases_and_registers_a_burst(shell: Shell) -> None:
-    """Kea keeps its default timeout, so this needs a machine that is not overloaded."""
+@pytest.mark.parametrize("timeout", ["documented", "default"])
+def test_kea_changes_imported_leases_and_registers_a_burst(shell: Shell, timeout: str) -> None:
+    """Kea's default timeout is 100 ms, so that case needs a machine that is not overloaded."""
     shell.ok(code_blocks(DHCP, "sh")[0])
     ddns = json.loads((shell.folder / "kea-dhcp-ddns.conf").read_text())
-    del ddns["DhcpDdns"]["dns-server-timeout"]
+    if timeout == "default":
+        del ddns["DhcpDdns"]["dns-server-timeout"]
     shell.ok("dns-api wait updatekey/dhcp updatekey/dhcp-reverse --for=condition=Accepted")
     # The laptop moves to another address, and a new client gets the one that the phone had.
     moved = {"laptop": "192.0.2.103", "tablet": "192.0.2.102"}

@@ -13,7 +13,6 @@ from tests.cluster.conftest import programs as programs
 from tests.cluster.installation import DNSSEC
 from tests.cluster.product import ClusterProduct
 from tests.cluster.test_release import Release, for_any_server
-from tests.helm.chart import only_providers
 from tests.product.product import ENTRY
 from tests.upgrade.previous import extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
@@ -21,7 +20,8 @@ from tools.chart import NAMESPACE, helm
 from tools.control_plane import ControlPlane
 
 SETTINGS = (
-    *only_providers("hosted", "route53", "cloudflare"),
+    # The previous chart rejects the values of providers that it does not have.
+    *(f"providers.{name}.enabled=true" for name in ("hosted", "route53", "cloudflare")),
     DNSSEC,
     "updateGateway.enabled=true",
     "endpoint.ingressSource.enabled=true",
