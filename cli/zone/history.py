@@ -335,5 +335,7 @@ async def apply_rollback(client: Client, plan: RollbackPlan) -> list[Change]:
     first, late = split_phases(sorted(plan.writes, key=lambda each: each.old is not None))
     written = await apply_changes(client, first, FIELD_MANAGER)
     if late:
-        await wait_for_changes(client, [each for each in written if not each.old], REPLACEMENT_TIMEOUT_S)
+        # With the deletions, the wait outlasts a conflict with a record that is still giving up the hostname.
+        created_or_deleted = [each for each in written if not each.old or not each.new]
+        await wait_for_changes(client, created_or_deleted, REPLACEMENT_TIMEOUT_S)
     return written + await apply_changes(client, late, FIELD_MANAGER)

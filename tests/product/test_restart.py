@@ -33,6 +33,8 @@ async def test_restart_writes_nothing(own_product: Product, end: End) -> None:
     async with connect(own_product.kubeconfig) as client:
         harness = await new_harness(own_product, client)
         await harness.set_up(*MANY[:20], *LARGE)
+        # The zone's status in part 0 can follow that of the last record in another part.
+        await writes_since(client, await checkpoint(client, ALL_RESOURCES), SETTLED_S)
         before = await versions(client, ALL_RESOURCES)
     serial = harness.serial()
     end(own_product)
