@@ -72,6 +72,7 @@ class Composition:
         stale_results: The RecordSets whose provider result belongs to a previous object with the same name.
         held: The RecordSets whose deletion waits for a replacement, and must be checked again without an event.
         write_error: The Zone's Programmed result if the API server rejected some of the changes.
+        postponed: The RecordSets whose changes exceed their namespace's share of this reconcile.
     """
 
     current: MergedZoneUnit
@@ -87,6 +88,7 @@ class Composition:
     stale_results: frozenset[ObjectKey] = frozenset()
     held: frozenset[ObjectKey] = frozenset()
     write_error: ConditionResult | None = None
+    postponed: tuple[ObjectKey, ...] = ()
 
 
 Results = dict[ObjectKey, ConditionResult]

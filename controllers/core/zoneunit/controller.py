@@ -62,6 +62,7 @@ from controllers.core.zoneunit.inputs import (
     zone_key_of,
 )
 from controllers.core.zoneunit.move import find_replacement_zone
+from controllers.core.zoneunit.pacing import postpone_excess
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
     project_record_set,
@@ -135,6 +136,8 @@ PROVISIONAL_DELAY_PER_CLAIM_S: Final = 0.02
 MAX_PROVISIONAL_STATUS_DELAY_S: Final = 15.0
 CONFLICT_RETRY_S: Final = 0.2
 REJECTED_RETRY_S: Final = 10.0
+POSTPONED_RETRY_S: Final = 1.0
+"""Normally, the event for a written part starts the next reconcile sooner. There is none if every write failed."""
 MAX_COOLDOWN_S: Final = 2.0
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 REPLACEMENT_POLL_S: Final = 5.0
@@ -215,6 +218,8 @@ class CoreReconciler:
             if (corrected := await read_cascades(self._client, inputs, composition)) is not inputs:
                 inputs, cache.is_crd_terminating = corrected, corrected.is_crd_terminating
                 composition, batch_wait_s = self._compose_batched(inputs, cache)
+            composition = postpone_excess(inputs, composition, cache.postponed)
+            cache.postponed = composition.postponed
             finalizer_failures = await self._writer.add_finalizers(inputs, composition)
             composition = apply_finalizer_failures(composition, finalizer_failures)
             if write_failures := await self._writer.write_zone_units(inputs, composition):
@@ -229,6 +234,7 @@ class CoreReconciler:
         return _requeue_at_earliest(
             batch_wait_s,
             status_wait_s,
+            POSTPONED_RETRY_S if composition.postponed else 0.0,
             REPLACEMENT_POLL_S if composition.held or inputs.is_crd_terminating else 0.0,
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )

@@ -64,18 +64,25 @@ def apply_finalizer_failures(composition: Composition, finalizer_failures: Mappi
     for key, message in finalizer_failures.items():
         if message:  # A conflict has no message, and is retried without being reported.
             results[key] = condition_unknown(Reason.RECONCILE_ERROR, f"Failed to add the finalizer: {message}")
+    return replace(revert_changes(composition, finalizer_failures), record_results=results)
+
+
+def revert_changes(composition: Composition, keys: Collection[ObjectKey]) -> Composition:
+    """Return the composition without its changes to the given items, and without the replacements that need them."""
     if composition.parts is None:
-        return replace(composition, record_results=results)
+        return composition
     current = composition.current
     replacements = current.find_started_replacements(composition.parts.values())
-    reverted = {*finalizer_failures, *blocked_members(replacements, finalizer_failures)}
-    needed = {0, *current.part_of.values()}
+    reverted = {*keys, *blocked_members(replacements, keys)}
+    # A part that part 0 lists must stay even if it is empty now, or providers would take it for lost.
+    listed = (part for spec in composition.parts.values() for part in spec.parts)
+    needed = {0, *listed, *current.part_of.values()}
     parts = {}
     for part, desired in composition.parts.items():
         spec = current.revert(desired, reverted)
         if spec.record_sets or part in needed:
             parts[part] = spec
-    return replace(composition, record_results=results, parts=parts)
+    return replace(composition, parts=parts)
 
 
 def apply_write_failures(composition: Composition, write_failures: Mapping[int, WriteFailure]) -> Composition:

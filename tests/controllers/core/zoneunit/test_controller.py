@@ -626,3 +626,23 @@ async def _is_served(client: Client, ref: ResourceRef) -> bool:
     except ResourceNotServed:
         return False
     return True
+
+
+async def test_changes_beyond_a_tenants_share_wait_for_the_next_reconcile(harness: Harness) -> None:
+    await harness.create_accepted_class("class")
+    await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "busy"}})
+    grant = {"namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}}, "records": [{"name": {"pattern": ".*"}, "types": ["TXT"]}]}
+    zone = {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER}
+    await harness.create(ZONES, ZONE, {**zone, "allowedRecordSets": [grant]})
+    await harness.reconcile_at(0)
+    await until(lambda: harness.core.zone_units.get(ZONE) is not None)
+    text = {"values": [f"{number}{'x' * 3900}" for number in range(16)]}
+    spec = {"zoneRef": {"namespace": "default", "name": "zone"}, "provider": PROVIDER, "type": "TXT", "txt": text}
+    for name in "abcde":
+        await harness.create(RECORD_SETS, ObjectKey("busy", name), {**spec, "name": name, "ttl": 60})
+
+    assert await harness.reconcile_at(0) is not None
+    claims = (await harness.client.list(RECORD_SETS)).items
+    assert [each["metadata"]["name"] for each in claims if each["metadata"].get("finalizers")] == ["a", "b", "c"]
+    parts = (await harness.client.list(ZONE_UNITS)).items
+    assert sum(len(each["spec"].get("recordSets", ())) for each in parts) == 3

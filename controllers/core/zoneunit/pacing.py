@@ -1,0 +1,124 @@
+"""The share of one reconcile that a tenant's changes may take.
+
+A zone is reconciled as a whole, so everyone waits for the writes of everyone else. Without a limit, a tenant that changes
+many or large RecordSets at once would delay the other namespaces for as long as the API server needs to store them all.
+The changes beyond its share are *postponed*: their items, finalizers and statuses wait for a later reconcile.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.zone_unit import UnitRecordSet
+from controllers.core.declaration.eviction import is_claim_evicted
+from controllers.core.zoneunit.compose import Composition
+from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.zoneunit.parts import estimate_size_bytes
+from controllers.core.zoneunit.write_failure import revert_changes
+from kube.objects import ObjectKey
+
+SHARE_BYTES: Final = 128 * 1024
+"""The size of the items that one namespace may change in one reconcile. The last change may exceed it."""
+MIN_CHANGE_BYTES: Final = 2 * 1024
+"""The least that a change counts, because even a small one takes several requests."""
+MAX_DYNAMIC_BYTES: Final = 4 * SHARE_BYTES
+"""The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
+
+
+def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Sequence[ObjectKey]) -> Composition:
+    """Return the composition without the changes that exceed their namespace's share, and list them in `postponed`.
+
+    `waiting` is the previous reconcile's list. Those changes go first, so changes that always fail cannot starve them.
+    """
+    if not _can_postpone(inputs, composition):
+        return composition
+    changes = _find_tenant_changes(inputs, composition)
+    by_namespace: dict[str, list[UnitRecordSet]] = defaultdict(list)
+    for key in dict.fromkeys((*waiting, *changes)):
+        if key in changes:
+            by_namespace[key.namespace].append(changes[key])
+
+    dynamic = {claim.key for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels}
+    postponed = tuple(key for items in by_namespace.values() for key in _find_excess(items, dynamic))
+    if not postponed:
+        return composition
+
+    skipped = frozenset(postponed)
+    return replace(
+        revert_changes(composition, skipped),
+        record_results={key: result for key, result in composition.record_results.items() if key not in skipped},
+        needs_finalizer=composition.needs_finalizer - skipped.difference(composition.current.items),
+        postponed=postponed,
+    )
+
+
+def _can_postpone(inputs: ZoneInputs, composition: Composition) -> bool:
+    if inputs.zone is None or composition.parts is None:
+        return False
+    # ZoneUnits that are rebuilt must have every record at once, because the provider may still publish them all.
+    is_new = not inputs.units
+    # The items of a part must change their storage version together.
+    is_migrating = bool(inputs.versions.previous)
+    return not is_new and not is_migrating
+
+
+def _find_tenant_changes(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
+    """Return the desired items of the changes that tenants requested and that can wait."""
+    zone, parts, current = inputs.zone, composition.parts, composition.current
+    assert zone is not None and parts is not None, "checked by _can_postpone"
+    # The endpoint namespace holds the records of all tenants' sources, so one share for it would protect nobody.
+    unlimited = {inputs.key.namespace, *inputs.endpoint_namespaces}
+    claims = {claim.key: claim for claim in inputs.record_sets if claim.meta.namespace not in unlimited}
+    if not claims:
+        return {}
+
+    stored_specs = {id(unit.spec) for unit in inputs.units}
+    changed_specs = [spec for spec in parts.values() if id(spec) not in stored_specs]
+    # The old items of a replacement follow its new ones, which may belong to another namespace.
+    replaced = {key for replacement in current.find_started_replacements(changed_specs) for key in replacement.old}
+    changes = {}
+    for item in (item for spec in changed_specs for item in spec.record_sets):
+        claim = claims.get(item.key)
+        if claim is None or item.key in replaced or item == current.items.get(item.key):
+            continue
+        is_enforced_by_owner = not item.allowed or is_claim_evicted(claim, zone)
+        if not is_enforced_by_owner:
+            changes[item.key] = item
+    return changes
+
+
+def _find_excess(changes: Sequence[UnitRecordSet], dynamic: set[ObjectKey]) -> Iterator[ObjectKey]:
+    """Yield the keys of one namespace's changes that do not fit in its share.
+
+    The changes to one name stay together, because a Provider's pair rules compare them.
+    """
+    names: set[str] = set()
+    used_bytes = 0
+    for item in changes:
+        if used_bytes >= SHARE_BYTES:
+            break
+        names.add(item.name)
+        used_bytes += _cost_bytes(item)
+
+    # A dynamic update is atomic (RFC 2136 section 3.7), and nothing shows where one ends and the next begins.
+    updates = [item for item in changes if item.key in dynamic]
+    if _fits(updates, MAX_DYNAMIC_BYTES):
+        names.update(item.name for item in updates)
+    yield from (item.key for item in changes if item.name not in names)
+
+
+def _fits(changes: Iterable[UnitRecordSet], limit_bytes: int) -> bool:
+    used_bytes = 0
+    for item in changes:
+        used_bytes += _cost_bytes(item)
+        if used_bytes > limit_bytes:
+            return False
+    return True
+
+
+def _cost_bytes(item: UnitRecordSet) -> int:
+    return max(estimate_size_bytes(item), MIN_CHANGE_BYTES)

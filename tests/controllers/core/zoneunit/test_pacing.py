@@ -1,0 +1,145 @@
+"""Tests for the share of a reconcile that one tenant's changes may take."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from controllers.api.record_set import RecordSet
+from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.zone_unit import ZoneUnit
+from controllers.core.zoneunit.compose import Composition, compose
+from controllers.core.zoneunit.inputs import ZoneInputs
+from controllers.core.zoneunit.pacing import MAX_DYNAMIC_BYTES, MIN_CHANGE_BYTES, SHARE_BYTES, postpone_excess
+from kube.objects import ObjectKey
+from tests.controllers.core.build import TYPES, deleting, inputs, provider, record_set, unit, units, zone
+
+SHARE = SHARE_BYTES // MIN_CHANGE_BYTES
+GRANT = {"namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}}, "records": [{"name": {"pattern": ".*"}, "types": TYPES}]}
+SHARED = zone(allowedRecordSets=[GRANT])
+ATOMIC = provider(zoneUnit={"atomicReplacement": True})
+LARGE: dict[str, Any] = {"type": "TXT", "txt": {"values": [f"{number}{'x' * 3900}" for number in range(16)]}}
+OTHER = record_set("z-other", "other", namespace="other")
+
+
+def burst(count: int, namespace: str = "busy", **fields: Any) -> list[RecordSet]:
+    return [record_set(f"r{n:03}", f"r{n:03}", namespace=namespace, **fields) for n in range(count)]
+
+
+def stored(*claims: RecordSet) -> list[ZoneUnit]:
+    return units(compose(inputs(*claims, zone=SHARED, provider=ATOMIC)))
+
+
+def given(claims: Sequence[RecordSet], current: Sequence[ZoneUnit]) -> ZoneInputs:
+    return inputs(*claims, zone=SHARED, provider=ATOMIC, units=current)
+
+
+def pace(zone_inputs: ZoneInputs, waiting: Sequence[ObjectKey] = ()) -> Composition:
+    return postpone_excess(zone_inputs, compose(zone_inputs), waiting)
+
+
+def changed(composition: Composition) -> set[ObjectKey]:
+    assert composition.parts is not None
+    items = (item for spec in composition.parts.values() for item in spec.record_sets)
+    return {item.key for item in items if item != composition.current.items.get(item.key)}
+
+
+def keys(claims: Sequence[RecordSet]) -> set[ObjectKey]:
+    return {claim.key for claim in claims}
+
+
+@pytest.mark.parametrize(("fields", "fitting"), [({}, SHARE), (LARGE, 3)], ids=["many", "large"])
+def test_burst_of_one_namespace_does_not_delay_another(fields: dict[str, Any], fitting: int) -> None:
+    claims = burst(fitting + 5, **fields)
+    paced = pace(given([*claims, OTHER], stored()))
+    written = keys([*claims[:fitting], OTHER])
+    assert changed(paced) == paced.needs_finalizer == paced.record_results.keys() == written
+    assert set(paced.postponed) == keys(claims[fitting:])
+
+
+def test_every_change_is_written_in_the_end() -> None:
+    claims = burst(10, metadata={"generation": 2}, **LARGE)
+    current = stored(*burst(10, type="TXT", txt={"values": ["small"]}))
+    for _ in range(4):
+        paced = pace(given(claims, current))
+        assert paced.needs_finalizer == keys(claims)
+        current = units(paced)
+        assert sorted(item.key for part in current for item in part.spec.record_sets) == sorted(keys(claims))
+    assert not changed(compose(given(claims, current)))
+
+
+def test_postponed_changes_go_first() -> None:
+    claims = burst(9, **LARGE)
+    zone_inputs = given(claims, stored())
+    # Nothing is stored in between, as if the API server rejected every change.
+    first = pace(zone_inputs)
+    second = pace(zone_inputs, first.postponed)
+    third = pace(zone_inputs, second.postponed)
+    assert [changed(each) for each in (first, second, third)] == [keys(claims[n : n + 3]) for n in (0, 3, 6)]
+
+
+def test_postponed_deletions_keep_their_finalizers() -> None:
+    claims = burst(5, metadata=deleting(), **LARGE)
+    paced = pace(given(claims, stored(*burst(5, **LARGE))))
+    assert len(changed(paced)) == 3
+    assert paced.needs_finalizer == keys(claims)
+
+
+def test_changes_to_one_name_stay_together() -> None:
+    sibling = record_set("z-sibling", "r000", namespace="busy")
+    assert sibling.key in changed(pace(given([*burst(5, **LARGE), sibling], stored())))
+
+
+@pytest.mark.parametrize(("old_namespace", "new_namespace"), [("busy", "other"), ("other", "busy")])
+def test_replacement_is_written_completely_or_not_at_all(old_namespace: str, new_namespace: str) -> None:
+    old = record_set("z-old", namespace=old_namespace, metadata=deleting())
+    new = record_set("z-new", namespace=new_namespace, type="CNAME", cname={"target": "example.net"})
+    claims = burst(5, **LARGE)
+    zone_inputs = given([*claims, old, new], stored(record_set("z-old", namespace=old_namespace)))
+    pair = keys([old, new])
+    assert pair <= changed(compose(zone_inputs))
+    paced = pace(zone_inputs, waiting=sorted(keys(claims)))
+    assert pair & changed(paced) == (pair if new_namespace == "other" else set())
+
+
+@pytest.mark.parametrize(("excess", "is_together"), [(0, True), (1, False)])
+def test_dynamic_updates_stay_together_up_to_a_limit(excess: int, is_together: bool) -> None:
+    claims = burst(MAX_DYNAMIC_BYTES // MIN_CHANGE_BYTES + excess, metadata={"labels": {DYNAMIC_LABEL: "true"}})
+    assert len(changed(pace(given(claims, stored())))) == (len(claims) if is_together else SHARE)
+
+
+@pytest.mark.parametrize(
+    "spec", [{}, {"allowedRecordSets": [GRANT], "evictions": [{"namespace": "busy"}]}], ids=["revoked", "evicted"]
+)
+def test_decisions_of_the_zone_owner_are_not_postponed(spec: dict[str, Any]) -> None:
+    claims = burst(5, **LARGE)
+    zone_inputs = replace(given(claims, stored(*claims)), zone=zone({"generation": 2}, **spec))
+    assert changed(pace(zone_inputs)) == keys(claims)
+
+
+@pytest.mark.parametrize("namespace", ["team", "endpoints"])
+def test_owner_and_endpoint_namespace_have_no_limit(namespace: str) -> None:
+    zone_inputs = given(burst(5, namespace, **LARGE), stored())
+    assert len(changed(pace(replace(zone_inputs, endpoint_namespaces=frozenset(["endpoints"]))))) == 5
+
+
+def test_rebuilt_zone_units_get_every_record() -> None:
+    assert len(changed(pace(given(burst(5, **LARGE), [])))) == 5
+
+
+def test_nothing_is_postponed_while_the_storage_version_changes() -> None:
+    zone_inputs = given(burst(5, **LARGE), stored())
+    versions = replace(zone_inputs.versions, previous={"v0": zone_inputs.versions.storage})
+    assert not postpone_excess(replace(zone_inputs, versions=versions), compose(zone_inputs), ()).postponed
+
+
+def test_empty_part_stays_while_part_0_lists_it() -> None:
+    [main] = stored()
+    empty = [unit(main.spec.model_copy(update={"part": part})) for part in range(1, 6)]
+    paced = pace(given(burst(5, **LARGE), [main, *empty]))
+    assert paced.parts is not None
+    assert 4 in paced.parts[0].parts
+    assert paced.parts.keys() >= set(paced.parts[0].parts)
