@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import multiprocessing
 import socket
+import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,6 +17,7 @@ import dns.message
 
 from bench.edit import measure_latencies
 from bench.load_generator import flood
+from bench.name_server import SERVER_CORE
 from bench.report import Measurement, median
 from bench.standalone_process import StandaloneProcess, run_standalone
 from bench.workload import apply_zones, create_all, domain, record_set, wait_until_programmed
@@ -43,6 +45,9 @@ def _measure_weights() -> Iterator[Measurement]:
     rates: dict[str, list[float]] = {"plain": [], "weighted": []}
     with run_standalone() as standalone:
         asyncio.run(_populate(standalone, [_with_weights(number) for number in _ROUTED]))
+        # As in the other throughput benchmarks, the server and the load generator each get a core.
+        pin = ("taskset", "--all-tasks", "--pid", "--cpu-list", str(SERVER_CORE), str(standalone.process.pid))
+        subprocess.run(pin, check=True, capture_output=True)
         for kind, numbers in zip(rates, (range(RECORDS), _ROUTED), strict=True):
             (standalone.directory / kind).write_bytes(b"".join(map(_query, numbers)))
         for _, kind in itertools.product(range(ROUNDS), rates):
