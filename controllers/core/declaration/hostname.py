@@ -160,9 +160,8 @@ class HostnameIndex:
         return tuple(name for name in hostnames if not is_certificate_issuer(self._zone, labels, item, name))
 
     def _tenant(self, key: ObjectKey) -> str:
-        """Return the namespace that a RecordSet acts for. Anyone can set the label, so it counts only where trusted."""
-        claim = self._claim_of(key) if key.namespace in self._inputs.endpoint_namespaces else None
-        return claim.meta.labels.get(OWNER_NAMESPACE_LABEL, key.namespace) if claim is not None else key.namespace
+        claim = self._claim_of(key)
+        return self._inputs.tenant_of(claim) if claim is not None else key.namespace
 
 
 def guess_endpoint_namespaces(claims: Iterable[RecordSet]) -> frozenset[str]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
 
+from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import Provider, parse_provider
@@ -92,6 +93,12 @@ class ZoneInputs:
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""
         return self.namespace_labels.get(namespace)
+
+    def tenant_of(self, claim: RecordSet) -> str:
+        """Return the namespace that a RecordSet acts for. Anyone can set the label, so it counts only where trusted."""
+        if claim.meta.namespace not in self.endpoint_namespaces:
+            return claim.meta.namespace
+        return claim.meta.labels.get(OWNER_NAMESPACE_LABEL, claim.meta.namespace)
 
     @property
     def change_guard(self) -> ChangeGuard | None:

@@ -3,15 +3,17 @@
 A zone is reconciled as a whole, so everyone waits for the writes of everyone else. Without a limit, a tenant that changes
 many or large RecordSets at once would delay the other namespaces for as long as the API server needs to store them all.
 The changes beyond its share are *postponed*: their items, finalizers and statuses wait for a later reconcile.
+The Zone's own namespace has no limit.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
+from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.eviction import is_claim_evicted
@@ -36,14 +38,17 @@ def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Seque
     """
     if not _can_postpone(inputs, composition):
         return composition
-    changes = _find_tenant_changes(inputs, composition)
-    by_namespace: dict[str, list[UnitRecordSet]] = defaultdict(list)
+    claims = {claim.key: claim for claim in inputs.record_sets if inputs.tenant_of(claim) != inputs.key.namespace}
+    if not claims:
+        return composition
+    changes = _find_changes(inputs, composition, claims)
+    by_tenant: dict[str, list[UnitRecordSet]] = defaultdict(list)
     for key in dict.fromkeys((*waiting, *changes)):
         if key in changes:
-            by_namespace[key.namespace].append(changes[key])
+            by_tenant[inputs.tenant_of(claims[key])].append(changes[key])
 
-    dynamic = {claim.key for claim in inputs.record_sets if DYNAMIC_LABEL in claim.meta.labels}
-    postponed = tuple(key for items in by_namespace.values() for key in _find_excess(items, dynamic))
+    dynamic = {key for key, claim in claims.items() if DYNAMIC_LABEL in claim.meta.labels}
+    postponed = tuple(key for items in by_tenant.values() for key in _find_excess(items, dynamic))
     if not postponed:
         return composition
 
@@ -66,16 +71,12 @@ def _can_postpone(inputs: ZoneInputs, composition: Composition) -> bool:
     return not is_new and not is_migrating
 
 
-def _find_tenant_changes(inputs: ZoneInputs, composition: Composition) -> dict[ObjectKey, UnitRecordSet]:
-    """Return the desired items of the changes that tenants requested and that can wait."""
+def _find_changes(
+    inputs: ZoneInputs, composition: Composition, claims: Mapping[ObjectKey, RecordSet]
+) -> dict[ObjectKey, UnitRecordSet]:
+    """Return the desired items of the changes to `claims` that can wait."""
     zone, parts, current = inputs.zone, composition.parts, composition.current
     assert zone is not None and parts is not None, "checked by _can_postpone"
-    # The endpoint namespace holds the records of all tenants' sources, so one share for it would protect nobody.
-    unlimited = {inputs.key.namespace, *inputs.endpoint_namespaces}
-    claims = {claim.key: claim for claim in inputs.record_sets if claim.meta.namespace not in unlimited}
-    if not claims:
-        return {}
-
     stored_specs = {id(unit.spec) for unit in inputs.units}
     changed_specs = [spec for spec in parts.values() if id(spec) not in stored_specs]
     # The old items of a replacement follow its new ones, which may belong to another namespace.

@@ -631,7 +631,10 @@ async def _is_served(client: Client, ref: ResourceRef) -> bool:
 async def test_changes_beyond_a_tenants_share_wait_for_the_next_reconcile(harness: Harness) -> None:
     await harness.create_accepted_class("class")
     await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "busy"}})
-    grant = {"namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}}, "records": [{"name": {"pattern": ".*"}, "types": ["TXT"]}]}
+    grant = {
+        "namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}},
+        "records": [{"name": {"pattern": ".*"}, "types": ["TXT"]}],
+    }
     zone = {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER}
     await harness.create(ZONES, ZONE, {**zone, "allowedRecordSets": [grant]})
     await harness.reconcile_at(0)

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit
@@ -18,7 +19,10 @@ from kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, deleting, inputs, provider, record_set, unit, units, zone
 
 SHARE = SHARE_BYTES // MIN_CHANGE_BYTES
-GRANT = {"namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}}, "records": [{"name": {"pattern": ".*"}, "types": TYPES}]}
+GRANT = {
+    "namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}},
+    "records": [{"name": {"pattern": ".*"}, "types": TYPES}],
+}
 SHARED = zone(allowedRecordSets=[GRANT])
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
 LARGE: dict[str, Any] = {"type": "TXT", "txt": {"values": [f"{number}{'x' * 3900}" for number in range(16)]}}
@@ -120,10 +124,15 @@ def test_decisions_of_the_zone_owner_are_not_postponed(spec: dict[str, Any]) -> 
     assert changed(pace(zone_inputs)) == keys(claims)
 
 
-@pytest.mark.parametrize("namespace", ["team", "endpoints"])
-def test_owner_and_endpoint_namespace_have_no_limit(namespace: str) -> None:
-    zone_inputs = given(burst(5, namespace, **LARGE), stored())
-    assert len(changed(pace(replace(zone_inputs, endpoint_namespaces=frozenset(["endpoints"]))))) == 5
+@pytest.mark.parametrize(
+    ("namespace", "source_namespace", "written"),
+    [("team", "busy", 5), ("endpoints", "team", 5), ("endpoints", "busy", 3), ("busy", "team", 3)],
+    ids=["owner", "owner's source", "tenant's source", "forged label"],
+)
+def test_only_the_owner_has_no_limit(namespace: str, source_namespace: str, written: int) -> None:
+    claims = burst(5, namespace, metadata={"labels": {OWNER_NAMESPACE_LABEL: source_namespace}}, **LARGE)
+    zone_inputs = replace(given(claims, stored()), endpoint_namespaces=frozenset(["endpoints"]))
+    assert len(changed(pace(zone_inputs))) == written
 
 
 def test_rebuilt_zone_units_get_every_record() -> None:
