@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: dns-api
     app.kubernetes.io/instance: dns-api
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     app.kubernetes.io/managed-by: kustomize
     app.kubernetes.io/component: server
 spec:
@@ -25,7 +25,7 @@ spec:
       labels:
         app.kubernetes.io/name: dns-api
         app.kubernetes.io/instance: dns-api
-        app.kubernetes.io/version: 0.1.0
+        app.kubernetes.io/version: 0.2.0
         app.kubernetes.io/managed-by: kustomize
         app.kubernetes.io/component: server
     spec:
@@ -56,7 +56,7 @@ spec:
             app.kubernetes.io/component: server
       containers:
       - name: server
-        image: dns-api-server:0.1.0
+        image: dns-api-server:0.2.0
         imagePullPolicy: IfNotPresent
         args:
         - server
