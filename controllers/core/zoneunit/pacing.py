@@ -36,7 +36,7 @@ def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Seque
 
     `waiting` is the previous reconcile's list. Those changes go first, so changes that always fail cannot starve them.
     """
-    if not _can_postpone(inputs, composition):
+    if not _can_postpone(inputs):
         return composition
     claims = {claim.key: claim for claim in inputs.record_sets if inputs.tenant_of(claim) != inputs.key.namespace}
     if not claims:
@@ -61,9 +61,7 @@ def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Seque
     )
 
 
-def _can_postpone(inputs: ZoneInputs, composition: Composition) -> bool:
-    if inputs.zone is None or composition.parts is None:
-        return False
+def _can_postpone(inputs: ZoneInputs) -> bool:
     # ZoneUnits that are rebuilt must have every record at once, because the provider may still publish them all.
     is_new = not inputs.units
     # The items of a part must change their storage version together.
@@ -76,7 +74,8 @@ def _find_changes(
 ) -> dict[ObjectKey, UnitRecordSet]:
     """Return the desired items of the changes to `claims` that can wait."""
     zone, parts, current = inputs.zone, composition.parts, composition.current
-    assert zone is not None and parts is not None, "checked by _can_postpone"
+    if zone is None or parts is None:
+        return {}
     stored_specs = {id(unit.spec) for unit in inputs.units}
     changed_specs = [spec for spec in parts.values() if id(spec) not in stored_specs]
     # The old items of a replacement follow its new ones, which may belong to another namespace.
