@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from datetime import date
+from functools import lru_cache
 from typing import Any, Final
 
 import re2
@@ -30,7 +31,17 @@ class Pattern:
         return Pattern, (self.text,)
 
     def matches(self, subject: str) -> bool:
+        if len(subject) > _MAX_CACHED_CHARS:
+            return self._search(subject)
+        return _search_cached(self, subject)
+
+    def _search(self, subject: str) -> bool:
         return self._compiled.search(subject) is not None
+
+
+# A call into RE2 costs more than all other checks of a list item, and short values such as record types keep recurring.
+_MAX_CACHED_CHARS: Final = 64
+_search_cached: Final = lru_cache(maxsize=256)(Pattern._search)
 
 
 def _format_re2_error(error: Exception) -> str:

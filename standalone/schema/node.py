@@ -77,6 +77,8 @@ class SchemaNode:
     rules: tuple[ValidationRule, ...] = ()
     unconstrained_type: type | None = None
     """A Python type whose values are always valid here, which lets validation skip them."""
+    plain_type: type | None = None
+    """The Python type of the values, unless they have several types, a string format, an enum or a junctor."""
     has_nested_defaults: bool = False
     has_keyed_lists: bool = False
     has_nested_rules: bool = False

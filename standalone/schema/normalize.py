@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 from typing import Any, Final
 
-from standalone.schema.equality import json_equal
 from standalone.schema.node import ABSENT, SchemaNode
 
 TYPE_AND_OBJECT_META: Final = frozenset({"apiVersion", "kind", "metadata"})
@@ -31,7 +30,7 @@ def has_unknown_fields(node: SchemaNode, value: Any) -> bool:
 
 
 def _prune(node: SchemaNode, value: Any, old: Any, path: str, dropped: list[str]) -> None:
-    if old is not ABSENT and json_equal(value, old):
+    if value is old or value == old:  # `==` takes 1 for true, which makes no difference to the fields that are known.
         return
     if isinstance(value, dict):
         previous = old if isinstance(old, dict) else {}
@@ -76,7 +75,7 @@ def apply_defaults(node: SchemaNode, value: Any, old: Any = ABSENT) -> None:
 
     Subtrees that equal those of `old`, which must already be defaulted, are skipped.
     """
-    if old is not ABSENT and json_equal(value, old):
+    if value is old or value == old:
         return
     if isinstance(value, dict):
         _default_members(node, value, old if isinstance(old, dict) else {})

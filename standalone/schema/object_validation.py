@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
+from itertools import repeat
+from operator import itemgetter
 from typing import Any, Final
 
 from standalone.schema import go_format
@@ -32,6 +34,7 @@ from standalone.schema.node import (
     correlate_items,
     correlate_property,
     json_type,
+    map_key,
     matches_type,
 )
 
@@ -151,18 +154,64 @@ def _check_array(
     node: SchemaNode, value: list[Any], old: Any, path: FieldPath | None, errors: list[FieldError]
 ) -> None:
     if node.items is not None:
-        item_node = node.items
-        unconstrained_type = item_node.unconstrained_type
-        previous = correlate_items(node, value, old)
-        for index, item in enumerate(value):
-            if type(item) is not unconstrained_type:
-                check_value(item_node, item, previous[index] if previous else ABSENT, FieldPath(path, index), errors)
+        doubtful = _find_doubtful_items(node, node.items, value, old)
+        previous = correlate_items(node, value, old) if doubtful else None
+        for index in doubtful:
+            old_item = previous[index] if previous else ABSENT
+            check_value(node.items, value[index], old_item, FieldPath(path, index), errors)
     if node.limits is None:
         return
     if node.limits.min_items is not None and len(value) < node.limits.min_items:
         errors.append(_invalid(path, len(value), f"should have at least {node.limits.min_items} items"))
     if node.limits.max_items is not None and len(value) > node.limits.max_items:
         errors.append(too_many(format_path(path) or NO_FIELD, len(value), node.limits.max_items))
+
+
+def _find_doubtful_items(node: SchemaNode, item_node: SchemaNode, value: list[Any], old: Any) -> list[int]:
+    """Return the indexes of the items that need `check_value`. Long lists consist mostly of others."""
+    stored = old if node.list_type is ListType.MAP and type(old) is list else ()
+    doubtful = []
+    for index, item in enumerate(value):
+        is_ratcheted = index < len(stored) and item is stored[index] and map_key(node, item) is not None
+        if not is_ratcheted and not is_plainly_valid(item_node, item):
+            doubtful.append(index)
+    return doubtful
+
+
+def is_plainly_valid(node: SchemaNode, value: Any) -> bool:
+    """Return True only if `check_value` would find no error. This is several times faster, because it builds no paths.
+
+    False means that the value may be invalid, or that its schema uses a less common keyword.
+    """
+    kind, limits = type(value), node.limits
+    if kind is not node.plain_type:
+        return False
+    if kind is dict:
+        return limits is None and _has_plainly_valid_members(node, value)
+    if kind is list:
+        if limits is not None and not _is_within(len(value), limits.min_items, limits.max_items):
+            return False
+        return node.items is None or all(map(is_plainly_valid, repeat(node.items), value))
+    if kind is int:
+        return value in _INT32 and (limits is None or _is_within(value, limits.minimum, limits.maximum))
+    if kind is str and limits is not None:
+        has_valid_length = _is_within(len(value), limits.min_length, limits.max_length)
+        return has_valid_length and (limits.pattern is None or limits.pattern.matches(value))
+    return True
+
+
+def _has_plainly_valid_members(node: SchemaNode, value: dict[str, Any]) -> bool:
+    for name, member in value.items():
+        child = node.properties.get(name, node.additional)
+        if child is None or type(member) is child.unconstrained_type:
+            continue
+        if not is_plainly_valid(child, member):
+            return False
+    return all(map(value.__contains__, node.required))
+
+
+def _is_within(number: int, minimum: float | None, maximum: float | None) -> bool:
+    return (minimum is None or number >= minimum) and (maximum is None or number <= maximum)
 
 
 def _check_object(
@@ -219,15 +268,23 @@ def check_uniqueness(node: SchemaNode, value: Any, old: Any, path: FieldPath | N
 def _check_list_uniqueness(
     node: SchemaNode, value: list[Any], old: Any, path: FieldPath | None, errors: list[FieldError]
 ) -> None:
-    if node.list_type is ListType.SET:
+    if node.list_type is ListType.SET and len(value) > 1:
         duplicates = _find_duplicate_indexes(map(_to_hashable, value))
         errors.extend(duplicate(format_path_with_keys(FieldPath(path, index)), value[index]) for index in duplicates)
-    elif node.list_type is ListType.MAP:
+    elif node.list_type is ListType.MAP and not _has_distinct_keys(node.list_map_keys, value):
         _check_map_keys(node.list_map_keys, value, path, errors)
     if node.items is not None and node.items.has_keyed_lists:
         for index, item in enumerate(value):
             previous = old[index] if isinstance(old, list) and index < len(old) else ABSENT
             check_uniqueness(node.items, item, previous, FieldPath(path, index), errors)
+
+
+def _has_distinct_keys(keys: tuple[str, ...], value: list[Any]) -> bool:
+    """Return True only if `_check_map_keys` would find no error."""
+    try:
+        return len(set(map(itemgetter(*keys), value))) == len(value)
+    except (KeyError, TypeError):  # An item is not an object, or its key is missing or not a scalar.
+        return False
 
 
 def _check_map_keys(keys: tuple[str, ...], value: list[Any], path: FieldPath | None, errors: list[FieldError]) -> None:

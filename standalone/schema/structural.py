@@ -30,6 +30,7 @@ from standalone.schema.schema_validation import validate_schema
 
 _UNCONSTRAINED_TYPES: Final = {"string": str, "boolean": bool}
 """Types that need only a type check. Integers are excluded because they also need a range check."""
+_PLAIN_TYPES: Final = {"string": str, "boolean": bool, "integer": int, "array": list, "object": dict}
 _INT_OR_STRING: Final = ("integer", "string")
 
 
@@ -80,10 +81,19 @@ def _with_derived_flags(node: SchemaNode) -> SchemaNode:
     return replace(
         node,
         unconstrained_type=_UNCONSTRAINED_TYPES.get(node.types[0]) if unconditional else None,
+        plain_type=_find_plain_type(node),
         has_nested_defaults=any(child.has_nested_defaults or child.default is not ABSENT for child in children),
         has_keyed_lists=node.list_type is not ListType.ATOMIC or any(child.has_keyed_lists for child in children),
         has_nested_rules=any(child.has_nested_rules or child.rules for child in children),
     )
+
+
+def _find_plain_type(node: SchemaNode) -> type | None:
+    if len(node.types) != 1 or node.enum or node.any_of or node.one_of or node.not_:
+        return None
+    if node.format and node.types != ("integer",):
+        return None
+    return _PLAIN_TYPES.get(node.types[0])
 
 
 def _parse_limits(schema: Mapping[str, Any]) -> ValueConstraints | None:

@@ -190,3 +190,27 @@ def test_changed_atomic_list_is_fully_revalidated() -> None:
 def test_unsupported_keywords_are_rejected(keyword: str, value: Any) -> None:
     with pytest.raises(SchemaError, match=f"{keyword}: .*not supported by the embedded API"):
         schema(a={"type": "string", keyword: value})
+
+
+@pytest.mark.parametrize(
+    ("keywords", "value"),
+    [
+        ({"type": "string", "minLength": 2}, "a"),
+        ({"type": "string", "maxLength": 1}, "ab"),
+        ({"type": "string", "pattern": "^a"}, "b"),
+        ({"type": "string", "enum": ["a"]}, "b"),
+        ({"type": "string", "format": "ipv4"}, "b"),
+        ({"type": "integer"}, True),
+        ({"type": "integer", "format": "int32"}, 2**31),
+        ({"type": "integer", "minimum": 1}, 0),
+        ({"type": "integer", "maximum": 1}, 2),
+        ({"type": "array", "items": {"type": "string"}}, [1]),
+        ({"type": "array", "items": {"type": "string"}, "minItems": 1}, []),
+        ({"type": "array", "items": {"type": "string"}, "maxItems": 1}, ["a", "b"]),
+        ({"type": "object", "properties": {"a": {"type": "string"}}}, {"a": 1}),
+        ({"type": "object", "properties": {"a": {"type": "string"}}, "required": ["a"]}, {}),
+        ({"type": "object", "additionalProperties": {"type": "string"}, "minProperties": 1}, {}),
+    ],
+)
+def test_fast_path_for_list_items_misses_no_error(keywords: Any, value: Any) -> None:
+    assert messages(schema(values={"type": "array", "items": keywords}), obj(values=[value]))
