@@ -67,7 +67,7 @@ class Indexer(Generic[T]):
     def __init__(self) -> None:
         self._entries: dict[ObjectKey, CacheEntry[T]] = {}
         self._index_functions: dict[str, IndexFunction[T]] = {}
-        self._indexes: dict[str, dict[Hashable, dict[ObjectKey, None]]] = {}
+        self._indexes: dict[str, dict[Hashable, dict[ObjectKey, T]]] = {}
 
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
         """Add an index. Raises ValueError if the name is in use or the store is not empty."""
@@ -93,7 +93,8 @@ class Indexer(Generic[T]):
         return list(self._indexes[name].get(value, ()))
 
     def by_index(self, name: str, value: Hashable) -> list[T]:
-        return [self._entries[key].value for key in self._indexes[name].get(value, ())]
+        found = self._indexes[name].get(value)
+        return [] if found is None else list(found.values())
 
     def version(self, key: ObjectKey) -> ObjectVersion | None:
         entry = self._entries.get(key)
@@ -106,12 +107,11 @@ class Indexer(Generic[T]):
 
     def put(self, key: ObjectKey, entry: CacheEntry[T]) -> Change[T]:
         old = self._entries.get(key)
-        if old is None or old.index_values != entry.index_values:
-            if old is not None:
-                self._unindex(key, old)
-            for index, values in zip(self._indexes.values(), entry.index_values, strict=True):
-                for value in values:
-                    index.setdefault(value, {})[key] = None
+        if old is not None and old.index_values != entry.index_values:
+            self._unindex(key, old)
+        for index, values in zip(self._indexes.values(), entry.index_values, strict=True):
+            for value in values:
+                index.setdefault(value, {})[key] = entry.value
         self._entries[key] = entry
         return Change(key, None if old is None else old.value, entry.value)
 
