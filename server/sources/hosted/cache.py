@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import os
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -65,10 +66,10 @@ class SnapshotCache:
 
     def store(self, key: ObjectKey, content: SnapshotContent) -> None:
         """Durably replace the cached snapshot of a HostedZone."""
-        new = [(self._page_path(digest), page) for digest, page in content.pages.items()]
-        for path, page in new:
-            if not path.exists():
-                write_atomic(path, page.text)
+        for digest, page in content.pages.items():
+            # A large zone has hundreds of pages, and building a Path takes longer than the system call.
+            if not os.access(f"{self._path}/{_page_file(digest)}", os.F_OK):
+                write_atomic(self._page_path(digest), page.text)
         fsync_directory(self._path)  # Pages must be durable before the manifest that references them.
         header = content.header
         spec = HostedZoneSpec(
@@ -92,10 +93,10 @@ class SnapshotCache:
 
     def prune_pages(self, used: Iterable[str]) -> None:
         """Remove the pages whose digests are not among `used`."""
-        referenced = {self._page_path(digest) for digest in used}
-        for path in self._path.glob(f"*{_PAGE_SUFFIX}"):
-            if path not in referenced:
-                path.unlink(missing_ok=True)
+        referenced = set(map(_page_file, used))
+        for name in os.listdir(self._path):
+            if name.endswith(_PAGE_SUFFIX) and name not in referenced:
+                (self._path / name).unlink(missing_ok=True)
 
     def referenced_pages(self) -> set[str]:
         """Return the page digests that cached manifests reference. Raises OSError if a manifest is unreadable."""
@@ -160,7 +161,11 @@ class SnapshotCache:
         return self._path / (hashlib.sha256(str(key).encode()).hexdigest()[:32] + _MANIFEST_SUFFIX)
 
     def _page_path(self, digest: str) -> Path:
-        return self._path / (digest.removeprefix("sha256:") + _PAGE_SUFFIX)
+        return self._path / _page_file(digest)
+
+
+def _page_file(digest: str) -> str:
+    return digest.removeprefix("sha256:") + _PAGE_SUFFIX
 
 
 def _log_skipped(path: Path, error: Exception) -> None:

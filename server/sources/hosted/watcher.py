@@ -181,11 +181,17 @@ class HostedZoneWatcher:
     def _on_change(self, change: Change[Manifest | PageObject]) -> None:
         for obj in (change.old, change.new):
             if isinstance(obj, PageObject):
-                self._queue.add(obj.zone)
+                if self._may_be_referenced(obj):
+                    self._queue.add(obj.zone)
             elif isinstance(obj, Manifest):
                 self._queue.add(change.key)
                 for candidate in self._manifests_for_domain(obj.domain)[:1]:  # One reconcile covers the whole domain.
                     self._queue.add(candidate.key)
+
+    def _may_be_referenced(self, page: PageObject) -> bool:
+        """Return False for a page of an earlier or a future snapshot. The event of its manifest covers the latter."""
+        manifest = self._get_manifest(page.zone)
+        return manifest is None or any(ref.name == page.key.name for ref in manifest.pages)
 
     async def _reconcile(self, key: ObjectKey) -> None:
         manifest = self._get_manifest(key)
