@@ -31,7 +31,7 @@ class ApiObject(Generic[SpecT, StatusT]):
 
     @property
     def deleting(self) -> bool:
-        return self.meta.deleting
+        return self.meta.deletion_timestamp is not None
 
 
 def make_parser(

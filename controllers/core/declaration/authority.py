@@ -88,7 +88,11 @@ class ZoneDirectory:
 
     def unit_of(self, zone: Zone) -> ZoneUnit | None:
         """Return the first ZoneUnit of a Zone, or None if the Zone does not hold its domain."""
-        return self._units(zone.spec.domain_name).get(zone.key)
+        units = self.units_at(zone.spec.domain_name)
+        key = zone.key
+        # Part 0 is usually near the start, so a large zone needs no scan.
+        main = next((unit for unit in units if unit.spec.part == 0 and _zone_key(unit) == key), None)
+        return main or self._units(zone.spec.domain_name).get(key)
 
     def _admission_errors(self, zone: Zone, refs: Sequence[FullRef]) -> Iterator[ConditionResult]:
         """Yield the reasons why a Zone without a ZoneUnit cannot acquire its domain, the most final one first."""
@@ -131,8 +135,11 @@ class ZoneDirectory:
 
     def _moved_from(self, zone: Zone) -> FullRef | None:
         """Return the terminating Zone in another namespace that passes its domain to this one, if any."""
+        namespace = zone.meta.namespace
+        if all(unit.meta.namespace == namespace for unit in self.units_at(zone.spec.domain_name)):
+            return None
         for holder in self._holders(zone.spec.domain_name):
-            is_foreign = holder.meta.namespace != zone.meta.namespace
+            is_foreign = holder.meta.namespace != namespace
             if is_foreign and not any(self._missing_move_consent(zone, holder)):
                 return holder.spec.zone.ref
         return None

@@ -355,25 +355,27 @@ def sort_by_age(claims: Iterable[RecordSet]) -> list[RecordSet]:
     return sorted(claims, key=lambda claim: (claim.meta.creation_timestamp, claim.key))
 
 
-def find_related(items: Mapping[ObjectKey, UnitRecordSet], claims: Collection[RecordSet]) -> list[ObjectKey]:
+def find_related(
+    items: Collection[ObjectKey], keys_at: Mapping[str, Collection[ObjectKey]], claims: Collection[RecordSet]
+) -> list[ObjectKey]:
     """Return the items that OwnerIndex and OcclusionIndex need in order to check `claims`, sorted by key.
 
     These are the items at or above each name, those below a new NS or DNAME, the wildcards, and one item below each
-    ancestor to show that the ancestor exists.
+    ancestor to show that the ancestor exists. `keys_at` has the keys of `items` by name, and may have others too.
     """
     above = {name for claim in claims for name in ancestors(claim.spec.name)}
     cuts = {claim.spec.name for claim in claims if claim.spec.type in (RecordType.NS, RecordType.DNAME)}
     if APEX in cuts or len(above) + len(cuts) > _MAX_SUBTREE_SCANS:
         return sorted(items)
-    existing = [item.name for item in items.values()]
-    wildcards = [name for name in existing if "*" in name]
-    claimed = [claim.spec.name for claim in claims]
-    related = {APEX, *above, *claimed, *wildcards}
+    related = {APEX, *above, *(claim.spec.name for claim in claims)}
+    if above:  # Only an ancestor that starts to exist can mask a wildcard.
+        related.update(name for name in keys_at if "*" in name)
     for ancestor in above:
-        related.update(islice(_names_below(ancestor, existing), 1))
+        existing = (name for name in _names_below(ancestor, keys_at) if any(key in items for key in keys_at[name]))
+        related.update(islice(existing, 1))
     for cut in cuts:
-        related.update(_names_below(cut, existing))
-    return sorted(key for key, item in items.items() if item.name in related)
+        related.update(_names_below(cut, keys_at))
+    return sorted(key for name in related for key in keys_at.get(name, ()) if key in items)
 
 
 def _names_below(origin: str, names: Iterable[str]) -> Iterator[str]:

@@ -34,6 +34,8 @@ _UNKNOWN_REASONS: Final = ZONE_REASONS[ConditionType.ACCEPTED, ConditionStatus.U
 
 def validate_references(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Check a Zone against its ZoneClass, its Provider, its existing ZoneUnits and other Zones."""
+    if inputs.references_result is not None:
+        return inputs.references_result
     return next((result for rule in RULES if not (result := rule(zone, inputs)).accepted), ACCEPTED)
 
 
@@ -180,8 +182,12 @@ def deletion_blocked_reason(inputs: ZoneInputs) -> str:
 def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Reject a Zone whose existing ZoneUnit belongs to another domain, Provider or ZoneClass."""
     wanted = (zone.spec.domain_name, zone.spec.provider.name, class_key_of(zone))
+    checked_zone = checked_provider = None
     for unit in inputs.units:
         spec = unit.spec
+        if spec.zone is checked_zone and spec.provider is checked_provider:
+            continue  # The parts of a zone normally share these objects.
+        checked_zone, checked_provider = spec.zone, spec.provider
         bound = (spec.zone.domain_name, spec.provider.name, spec.zone.zone_class_ref.key)
         if bound == wanted:
             continue
@@ -212,7 +218,7 @@ def _check_authority(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
 def find_missing_part(units: Sequence[ZoneUnit]) -> int | None:
     """Return the lowest part number that is referenced but does not exist, if any."""
     existing = {unit.spec.part for unit in units}
-    desired = {0, *(part for unit in units for part in unit.spec.parts)} if units else set()
+    desired = {0}.union(*[unit.spec.parts for unit in units]) if units else set()
     return min(desired - existing, default=None)
 
 

@@ -349,10 +349,12 @@ def _build_part(
     empty: ZoneUnitSpec, part: int, items: tuple[UnitRecordSet, ...], stored: ZoneUnitSpec | None
 ) -> ZoneUnitSpec:
     """Return the spec of a part. It is `stored` itself if that is up to date, which is cheap to recognize later."""
-    fields = vars(empty) | {"part": part, "record_sets": items}
-    if stored is not None and vars(stored) == fields:
-        return stored
-    return empty.model_copy(update=fields)
+    if stored is not None and not stored.parts and not stored.withdrawals:
+        # Tuples compare their members by identity first, so the items of an unchanged part are not read.
+        is_current = (stored.record_sets, stored.zone, stored.provider) == (items, empty.zone, empty.provider)
+        if is_current:
+            return stored
+    return empty.model_copy(update={"part": part, "record_sets": items})
 
 
 def _apply_guard(draft: Draft, cache: CompositionCache) -> tuple[GuardedChangeSet | None, frozenset[ObjectKey]]:
@@ -486,7 +488,7 @@ class _ZoneComposer:
         # An update keeps its name and type, so only rules that read other fields can make it conflict.
         if self.cache.has_pair_rules:
             edited = sort_by_age(self.draft.claims[key] for key in self.updates)
-            owners = self._build_owner_index(find_related(self.draft.items, edited))
+            owners = self._build_owner_index(self._find_related(edited))
             conflicts = owners.update(self.updates[claim.key] for claim in edited)
         self.draft.results.update(conflicts)
         self.draft.items.update((key, item) for key, item in self.updates.items() if key not in conflicts)
@@ -501,7 +503,7 @@ class _ZoneComposer:
         if not additions:
             return
         draft = self.draft
-        related = find_related(draft.items, additions)
+        related = self._find_related(additions)
         owners = self._build_owner_index(related)
         occlusion = OcclusionIndex(self.zone, draft.inputs, (draft.items[key] for key in related))
         usage = GrantUsage(self.zone, draft.inputs.labels_of, draft.items.values())
@@ -522,6 +524,10 @@ class _ZoneComposer:
         results.update(warnings)
         return zone_result
 
+    def _find_related(self, claims: Sequence[RecordSet]) -> list[ObjectKey]:
+        """Return the items that can conflict with `claims`. Call this before any item is added to the draft."""
+        return find_related(self.draft.items, self.current.keys_at, claims)
+
     def _find_claim(self, key: ObjectKey) -> RecordSet | None:
         return self.draft.claims.get(key) or self.cache.converged.get(key)
 
@@ -540,8 +546,8 @@ class _ZoneComposer:
 
     def _build_parts(self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]) -> dict[int, ZoneUnitSpec]:
         """Return the desired spec of every part that is still needed."""
-        placed = self._place_items(pending, additions)
         existing = {unit.spec.part: unit.spec for unit in self.draft.inputs.units}
+        placed = self._place_items(existing, pending, additions)
         # List a part only after it exists, so that a listed but missing part always indicates data loss.
         listed = tuple(sorted((placed.keys() & existing.keys()) - {0}))
         storage = contracts_of(self.draft.inputs)[1]
@@ -552,10 +558,9 @@ class _ZoneComposer:
         return specs
 
     def _place_items(
-        self, pending: Iterable[ObjectKey], additions: Iterable[RecordSet]
-    ) -> dict[int, list[UnitRecordSet]]:
+        self, specs: Mapping[int, ZoneUnitSpec], pending: Iterable[ObjectKey], additions: Iterable[RecordSet]
+    ) -> dict[int, Sequence[UnitRecordSet]]:
         """Group the items by part. Parts that hold only converged items are reused without reading them."""
-        specs = {unit.spec.part: unit.spec for unit in self.draft.inputs.units}
         changed = {self.current.part_of[key] for key in pending}
         if not self.cache.converged or self.current.has_duplicates:
             changed = set(specs)

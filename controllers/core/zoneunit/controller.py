@@ -265,7 +265,9 @@ class CoreReconciler:
 
     def _gather(self, key: ObjectKey, cache: CompositionCache) -> ZoneInputs:
         inputs = gather(self._informers, self._contracts, key, cache.namespaces)
-        return with_pending_claims(replace(inputs, endpoint_namespaces=self._endpoint_namespaces), cache)
+        references_result = validate_references(inputs.zone, inputs) if inputs.zone is not None else None
+        inputs = replace(inputs, endpoint_namespaces=self._endpoint_namespaces, references_result=references_result)
+        return with_pending_claims(inputs, cache)
 
     async def _warm_cache(self, inputs: ZoneInputs, cache: CompositionCache) -> bool:
         """Evaluate uncached RecordSets in time slices, and return whether other tasks ran in between."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, MutableMapping
 from dataclasses import dataclass, field
 
 from controllers.api.condition import ConditionResult
@@ -11,6 +11,7 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from kube.objects import ObjectKey
+from zonemodel.overlay import OverlayDict
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,13 +27,13 @@ class Draft:
     inputs: ZoneInputs
     stored: MergedZoneUnit
     claims: Mapping[ObjectKey, RecordSet]
-    items: dict[ObjectKey, UnitRecordSet]
+    items: MutableMapping[ObjectKey, UnitRecordSet]
     results: dict[ObjectKey, ConditionResult] = field(default_factory=dict)
 
     @classmethod
     def start(cls, inputs: ZoneInputs, stored: MergedZoneUnit) -> Draft:
         """Return a draft without changes."""
-        return cls(inputs, stored, {claim.key: claim for claim in inputs.record_sets}, dict(stored.items))
+        return cls(inputs, stored, {claim.key: claim for claim in inputs.record_sets}, OverlayDict(stored.items))
 
     @property
     def owners(self) -> frozenset[ObjectKey]:

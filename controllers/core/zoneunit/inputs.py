@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
+from operator import attrgetter
 from typing import Any, Final
 
+from controllers.api.condition import ConditionResult
 from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import ProviderRef
@@ -68,6 +70,7 @@ class ZoneInputs:
     Guarded changes of the namespaces in `open_batches` are deferred. A deletion requested
     after the timestamp `replacement_cutoff` may wait for the other deletions that its replacement needs.
     The RecordSets in `endpoint_namespaces` are generated for other namespaces, which their labels name.
+    `references_result` is the result of `validate_references`, if it is known. Several steps need it, and it reads every part.
     """
 
     key: ObjectKey
@@ -89,6 +92,7 @@ class ZoneInputs:
     authority: AuthorityResult = field(default_factory=AuthorityResult)
     endpoint_namespaces: frozenset[str] = frozenset()
     replacement_zone: ReplacementZone | None = None
+    references_result: ConditionResult | None = None
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
         """Return a namespace's labels, or None if the namespace is not in the cache."""
@@ -202,7 +206,7 @@ def contracts_of(inputs: ZoneInputs) -> tuple[Contract, Contract]:
 def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, claimants: Iterable[str]) -> ZoneInputs:
     """Read one zone's inputs, except its RecordSets, from the informer caches. `claimants` are their namespaces."""
     zone = informers.zones.get(key)
-    units = sorted(informers.zone_units.by_index(ZONE_INDEX, key), key=lambda unit: unit.spec.part)
+    units = sorted(informers.zone_units.by_index(ZONE_INDEX, key), key=attrgetter("spec.part"))
     provider = informers.providers.get(ObjectKey("", zone.spec.provider.name)) if zone else None
     withdrawal_informers = informers.withdrawals
     withdrawals = withdrawal_informers.for_zone(key) if withdrawal_informers is not None else ()

@@ -18,6 +18,7 @@ from controllers.api.routing import ROUTING
 from controllers.api.zone_unit import UnitRecordSet, UnitRecordSetStatus, ZoneUnit, ZoneUnitSpec
 from kube.objects import ObjectKey
 from zonemodel.model import encode_canonical
+from zonemodel.overlay import OverlayDict
 from zonemodel.records import RecordBodies, RecordType
 
 T = TypeVar("T")
@@ -35,6 +36,8 @@ class MergedZoneUnit:
     units: Sequence[ZoneUnit] = ()
     listed: int = 0
     """The number of items and results in `units`, including duplicates."""
+    keys_at: Mapping[str, tuple[ObjectKey, ...]] = field(default_factory=dict)
+    """The keys of `items` by DNS name."""
 
     @classmethod
     def empty(cls) -> MergedZoneUnit:
@@ -43,6 +46,8 @@ class MergedZoneUnit:
 
     def updated(self, units: Sequence[ZoneUnit]) -> tuple[MergedZoneUnit, set[ObjectKey]]:
         """Return the view of `units` and the keys whose item or result may differ. Only changed parts are read."""
+        if units is self.units:
+            return self, set()
         # Informers never mutate an object, so a part has changed only if it is another object.
         unchanged = set(map(id, units)).intersection(map(id, self.units))
         removed = [unit for unit in self.units if id(unit) not in unchanged]
@@ -61,15 +66,15 @@ class MergedZoneUnit:
         """Return the view of `units`: this one without the content of `removed`, and with that of `added`."""
         old_items, new_items = _items_of(removed), _items_of(added)
         old_results, new_results = _results_of(removed), _results_of(added)
-        observed = [unit.spec.part for unit in units if unit.status.observed_generation == unit.meta.generation]
         return MergedZoneUnit(
             items=_exchange(self.items, old_items, new_items),
             part_of=_exchange(self.part_of, _parts_of(removed), _parts_of(added)),
             results=_exchange(self.results, old_results, new_results),
-            observed_parts=frozenset(observed),
+            observed_parts=(self.observed_parts - _observed_parts(removed)) | _observed_parts(added),
             delegations=_exchange(self.delegations, _delegations_in(old_items), _delegations_in(new_items)),
             units=tuple(units),
             listed=self.listed - _count_listed(removed) + _count_listed(added),
+            keys_at=_exchange_names(self.keys_at, old_items, new_items),
         )
 
     def _differs_at(self, key: ObjectKey, other: MergedZoneUnit) -> bool:
@@ -119,16 +124,37 @@ class MergedZoneUnit:
 def _exchange(
     current: Mapping[ObjectKey, T], old: Mapping[ObjectKey, T], new: Mapping[ObjectKey, T]
 ) -> Mapping[ObjectKey, T]:
-    """Return `current` without the entries of `old`, and with those of `new`.
-
-    Most writes change only the spec or only the status of a part, so the other mappings of a large zone are not copied.
-    """
+    """Return `current` without the entries of `old`, and with those of `new`."""
     if len(old) == len(new) and all(old.get(key) is value for key, value in new.items()):
         return current
-    exchanged = {**current, **new}
+    exchanged = OverlayDict(current)
+    exchanged.update(new)
     for key in old.keys() - new.keys():
         exchanged.pop(key, None)
     return exchanged
+
+
+def _exchange_names(
+    keys_at: Mapping[str, tuple[ObjectKey, ...]],
+    old: Mapping[ObjectKey, UnitRecordSet],
+    new: Mapping[ObjectKey, UnitRecordSet],
+) -> Mapping[str, tuple[ObjectKey, ...]]:
+    """Return `keys_at` without the items of `old`, and with those of `new`."""
+    before = {(item.name, key) for key, item in old.items()}
+    after = {(item.name, key) for key, item in new.items()}
+    if before == after:
+        return keys_at
+    exchanged = OverlayDict(keys_at)
+    for name, key in before - after:
+        if others := tuple(other for other in exchanged.pop(name, ()) if other != key):
+            exchanged[name] = others
+    for name, key in after - before:
+        exchanged[name] = tuple(sorted((*exchanged.get(name, ()), key)))
+    return exchanged
+
+
+def _observed_parts(units: Iterable[ZoneUnit]) -> set[int]:
+    return {unit.spec.part for unit in units if unit.status.observed_generation == unit.meta.generation}
 
 
 def _items_of(units: Iterable[ZoneUnit]) -> dict[ObjectKey, UnitRecordSet]:
@@ -243,11 +269,12 @@ def assign_parts(
     stored: MergedZoneUnit,
     unchanged: Iterable[ZoneUnitSpec] = (),
     reserved_bytes: int = 0,
-) -> dict[int, list[UnitRecordSet]]:
+) -> dict[int, Sequence[UnitRecordSet]]:
     """Group items by part number. Existing items stay in their part if they fit, and new ones are placed first-fit.
 
     `items` omits the content of the `unchanged` parts. `reserved_bytes` is the room that part 0 needs for other
-    content. Empty parts are omitted from the result, except part 0.
+    content. Empty parts are omitted from the result, except part 0. An unchanged part that gets no new item
+    keeps its tuple.
     """
     layout = _Layout(stored, reserved_bytes)
     additions = []
@@ -258,12 +285,12 @@ def assign_parts(
             additions.append(item)
     for spec in unchanged:
         if spec.record_sets:
-            layout.parts[spec.part] = list(spec.record_sets)
+            layout.parts[spec.part] = spec.record_sets
     for part in sorted(layout.changed, reverse=True):
         layout.split(part)
     layout.place(additions)
     for part in layout.changed:
-        layout.parts[part].sort(key=lambda item: item.key)
+        layout.parts[part] = sorted(layout.parts[part], key=lambda item: item.key)
     return dict(sorted(layout.parts.items()))
 
 
@@ -273,12 +300,12 @@ class _Layout:
 
     stored: MergedZoneUnit
     reserved_bytes: int
-    parts: dict[int, list[UnitRecordSet]] = field(default_factory=lambda: {0: []})
+    parts: dict[int, Sequence[UnitRecordSet]] = field(default_factory=lambda: {0: []})
     changed: set[int] = field(default_factory=set)
     _used_bytes: dict[int, int] = field(default_factory=dict)
 
     def add(self, part: int, item: UnitRecordSet) -> None:
-        self.parts.setdefault(part, []).append(item)
+        self.parts[part] = [*self.parts.get(part, ()), item]
         self.changed.add(part)
         if part in self._used_bytes:
             self._used_bytes[part] += self._size_bytes(item)
@@ -300,7 +327,7 @@ class _Layout:
         """Add each new item to the highest part that has its name, or else to the first part with room."""
         if not additions:
             return
-        part_of_name = {item.name: part for part in sorted(self.parts) for item in self.parts[part]}
+        part_of_name = self._find_highest_parts({item.name for item in additions})
         vacated = {item.name for part in self.changed for item in self.parts[part] if item.deletion_requested}
         for item in additions:
             part = part_of_name.get(item.name)
@@ -313,6 +340,16 @@ class _Layout:
                 part = self._first_fit(item, lowest=part + 1)
             self.add(part, item)
             part_of_name[item.name] = part
+
+    def _find_highest_parts(self, names: Iterable[str]) -> dict[str, int]:
+        """Map these names, and those in the changed parts, to the highest part that has them."""
+        found = [(part, item.name) for part in self.changed for item in self.parts[part]]
+        for name in names:
+            for key in self.stored.keys_at.get(name, ()):
+                part = self.stored.part_of[key]
+                if part in self.parts and part not in self.changed:
+                    found.append((part, name))
+        return {name: part for part, name in sorted(found)}
 
     def _is_edited(self, item: UnitRecordSet) -> bool:
         return item is not self.stored.items[item.key] and item.allowed and not item.deletion_requested

@@ -379,7 +379,10 @@ def _find_dynamic_changes(inputs: ZoneInputs, composition: Composition) -> dict[
     if not dynamic:
         return {}
     changes = {}
+    stored_specs = {id(unit.spec) for unit in inputs.units}
     for part, spec in (composition.parts or {}).items():
+        if id(spec) in stored_specs:
+            continue
         for item in spec.record_sets:
             if item.key in dynamic and item.allowed and item != composition.current.items.get(item.key):
                 changes[item.key] = part

@@ -297,14 +297,10 @@ class _CachedPart:
     dispositions: tuple[Disposition, ...]
 
     def items_at(self, names: set[str]) -> DesiredRecordSets:
-        if names.isdisjoint(self.names):
-            return ()
         return tuple(item for item in self.items if item.record_key.name in names)
 
     def with_dispositions(self, names: set[str], rebuilt: tuple[Disposition, ...]) -> _CachedPart:
         """Return a copy that has the `rebuilt` dispositions for `items_at(names)`."""
-        if not rebuilt:
-            return self
         if len(rebuilt) == len(self.items):
             return replace(self, dispositions=rebuilt)
         updates = iter(rebuilt)
@@ -335,15 +331,15 @@ class ContentCache:
         changed_items = self._items_of_changed_parts(parts)
         dirty_names = self._held_names | _owner_names(changed_items)
         # A name can have items in several parts, and must be rebuilt from all of them.
-        selected = [part.items_at(dirty_names) for part in cached]
+        affected = [index for index, part in enumerate(cached) if not dirty_names.isdisjoint(part.names)]
+        selected = [cached[index].items_at(dirty_names) for index in affected]
         rebuilt = build_content(selected, published, self.restrictions)
         rebuilt_items = list(chain.from_iterable(selected))
 
         entries = self._merge_entries(changed_items + rebuilt_items, rebuilt.entries)
-        self._parts = [
-            part.with_dispositions(dirty_names, dispositions)
-            for part, dispositions in zip(cached, rebuilt.dispositions, strict=True)
-        ]
+        for index, dispositions in zip(affected, rebuilt.dispositions, strict=True):
+            cached[index] = cached[index].with_dispositions(dirty_names, dispositions)
+        self._parts = cached
         self._published = published
         self._held_names = {item.record_key.name for item in rebuilt_items if self.restrictions.keeps_published(item)}
         self._content = SnapshotContent(
@@ -390,6 +386,8 @@ class CnameReplacementFinder:
     def has_any(self, parts: tuple[DesiredRecordSets, ...]) -> bool:
         """Return whether a CNAME shares its name with a terminating item."""
         terminating = set[str]().union(*self._terminating.get(parts))
+        if not terminating:
+            return False
         return any(not terminating.isdisjoint(names) for names in self._cnames.get(parts))
 
 

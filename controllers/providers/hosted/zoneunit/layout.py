@@ -78,9 +78,13 @@ def build_layout(
 
 def _choose_page_count(entries: SnapshotEntries, size_bytes: int, current: int) -> int:
     is_signed = RecordKey(APEX, SIGNER_TYPES["RRSIG"]) in entries
-    if is_signed:
-        size_bytes //= 2  # Signatures are long but cheap to process, so a shorter page list makes edits faster.
-    return page_count_for(size_bytes, current)
+    if not is_signed:
+        return page_count_for(size_bytes, current)
+    # Signatures count half towards the inline limit, so that signing a small zone does not need more objects.
+    if page_count_for(size_bytes // 2, current) == 0:
+        return 0
+    # Adding or removing a name also changes the denial record of its neighbour. That is two pages, so each is half as large.
+    return page_count_for(size_bytes * 2, current)
 
 
 def infer_page_count(referenced_pages: int) -> int:
@@ -106,13 +110,16 @@ def _update_pages(
         else:
             pages.append(page)
     for bucket, keys in changed_buckets.items():
-        members = (entries[key] for key in sorted(keys) if key in entries)
+        members = tuple(filter(None, map(entries.get, sorted(keys))))
         pages += (_build_page(zone, bucket, group) for group in _split_by_size(members))
     return tuple(sorted(pages, key=lambda page: page.bucket))
 
 
-def _split_by_size(entries: Iterable[SnapshotEntry]) -> Iterator[tuple[SnapshotEntry, ...]]:
+def _split_by_size(entries: tuple[SnapshotEntry, ...]) -> Iterator[tuple[SnapshotEntry, ...]]:
     """Yield runs of entries that fit in MAX_PAGE_BYTES. A larger entry is alone in its run."""
+    if entries and stored_bytes(b"".join([entry.json for entry in entries])) <= MAX_PAGE_BYTES:
+        yield entries
+        return
     run: list[SnapshotEntry] = []
     run_bytes = 0
     for entry in entries:

@@ -499,9 +499,9 @@ class SnapshotPublisher:
         self._mutations.record(meta.key, meta.resource_version, PageObject(meta, view.key, page.digest))
 
     def _page_exists(self, view: HostedView, page: PagePlan) -> bool:
-        key = ObjectKey(view.key.namespace, page.name)
-        cached = view.pages.get(page.name)
-        return self._mutations.latest(key, cached.meta if cached is not None else None, cached) is not None
+        if page.name in view.pages:
+            return True
+        return self._mutations.latest(ObjectKey(view.key.namespace, page.name), None, None) is not None
 
 
 def _select_content(

@@ -15,6 +15,7 @@ from kube.objects import ObjectKey, ObjectMeta
 from zonemodel.hosted_zone import HostedRecordSet, Variant
 from zonemodel.model import encode_canonical
 from zonemodel.name import Fqdn, OwnerName, to_wire, validate_name_length
+from zonemodel.overlay import OverlayDict
 from zonemodel.records import RecordType, body_field, encode_bodies
 from zonemodel.rrset import MAX_ANSWER_OCTETS, answer_octets
 
@@ -67,17 +68,21 @@ class NameCache:
 
     def __init__(self, select: Callable[[DesiredRecordSet], str | None]) -> None:
         self._select = select
-        self._parts: dict[int, tuple[DesiredRecordSets, set[str]]] = {}
+        self._parts: tuple[DesiredRecordSets, ...] = ()
+        self._names: list[frozenset[str]] = []
 
-    def get(self, parts: tuple[DesiredRecordSets, ...]) -> list[set[str]]:
-        previous, self._parts = self._parts, {}
-        for items in parts:
-            # The cache holds on to the part, so that no other object can get its ID.
-            self._parts[id(items)] = previous.get(id(items)) or (items, self._scan(items))
-        return [self._parts[id(items)][1] for items in parts]
+    def get(self, parts: tuple[DesiredRecordSets, ...]) -> list[frozenset[str]]:
+        # The cache holds on to the parts, so that no other object can get their IDs.
+        known = dict(zip(map(id, self._parts), self._names, strict=True))
+        self._names = [known[id(items)] if id(items) in known else self._scan(items) for items in parts]
+        self._parts = parts
+        return self._names
 
-    def _scan(self, items: DesiredRecordSets) -> set[str]:
-        return {name for item in items if (name := self._select(item))}
+    def _scan(self, items: DesiredRecordSets) -> frozenset[str]:
+        return frozenset(filter(None, map(self._select, items))) or _NO_NAMES
+
+
+_NO_NAMES: Final[frozenset[str]] = frozenset()
 
 
 def weighted_name(item: DesiredRecordSet) -> str | None:
@@ -144,7 +149,7 @@ def _with_weights(record: HostedRecordSet, source: UnitRecordSet) -> HostedRecor
 SnapshotEntries = Mapping[RecordKey, SnapshotEntry]
 
 
-class DerivedEntries(dict[RecordKey, SnapshotEntry]):
+class DerivedEntries(OverlayDict[RecordKey, SnapshotEntry]):
     """A modified copy of `parent` that knows which keys differ, so that comparing the two needs no scan.
 
     It has the entries in `updates`, and lacks the other keys in `stale`.

@@ -24,7 +24,6 @@ from zonemodel.hosted_zone import (
     HostedRecordSet,
     HostedZoneSpec,
     Page,
-    PageRef,
     SecondaryState,
     Source,
     group_labels,
@@ -207,7 +206,7 @@ def _build_spec(owner: ZoneUnit, plan: ManifestPlan) -> dict[str, Any]:
     if plan.serial_offset is not None:
         spec["serialOffset"] = plan.serial_offset
     if layout.page_count:
-        spec["pages"] = [PageRef(name=page.name, digest=page.digest).dump() for page in layout.pages]
+        spec["pages"] = [{"name": page.name, "digest": page.digest} for page in layout.pages]
     else:
         spec["recordSets"] = [orjson.Fragment(entry.json) for entry in layout.inline]
     return spec

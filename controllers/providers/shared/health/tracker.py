@@ -113,7 +113,7 @@ class ZoneHealth(Generic[ItemT]):
             self._update_checks(statuses)
         while self._stale:
             self._refresh(self._items[self._stale.pop()], domain)
-        return tuple(self._selected_items(part) for part in self._parts)
+        return tuple(self._selected_items(part) if part.checked else part.declared for part in self._parts)
 
     def health_of(self, key: ObjectKey) -> ItemHealth | None:
         """Return the health on which the last `select` based an item, or None if it has no health check."""

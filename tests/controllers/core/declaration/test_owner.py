@@ -73,15 +73,15 @@ NAMES = ["@", "*.x", "apps", "one.apps", "two.apps", "www"]
 @pytest.mark.parametrize(
     ("texts", "expected"),
     [
-        (["a new A"], ["@", "*.x"]),
-        (["a www TXT"], ["@", "*.x", "www"]),
+        (["a new A"], ["@"]),
+        (["a www TXT"], ["@", "www"]),
         (["a new.apps A"], ["@", "*.x", "apps", "one.apps"]),
-        (["a apps NS"], ["@", "*.x", "apps", "one.apps", "two.apps"]),
+        (["a apps NS"], ["@", "apps", "one.apps", "two.apps"]),
         (["a @ DNAME"], NAMES),
         ([f"a new.branch{number} A" for number in range(40)], NAMES),
     ],
 )
 def test_related_items_are_those_that_can_conflict(texts: list[str], expected: list[str]) -> None:
     items = {each.key: each for each in (item(f"a {name} A") for name in NAMES)}
-    related = find_related(items, [claim(text) for text in texts])
+    related = find_related(items, {each.name: [key] for key, each in items.items()}, [claim(text) for text in texts])
     assert sorted(items[key].name for key in related) == sorted(expected)

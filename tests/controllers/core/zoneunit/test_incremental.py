@@ -19,6 +19,7 @@ from tests.controllers.core import build
 from tests.controllers.core.build import NOW, TYPES, inputs, meta, record_set, zone
 from tests.controllers.core.declaration.test_pair_rule import BODIES
 from tests.effort import effort
+from zonemodel.overlay import OverlayDict
 
 NAMES = ("@", "a", "b", "c", "*", "*.a", "x.a", "y.a", "x.b", "x.y.a", "x.y.c", "y.y.c")
 GRANT = {
@@ -121,3 +122,23 @@ def test_stale_copy_of_a_converged_item_is_removed_from_its_old_part() -> None:
     parts = compose(narrowed, cache).parts
     assert parts is not None
     assert {part: len(spec.record_sets) for part, spec in parts.items()} == {0: 0, 1: 1}
+
+
+def test_new_record_set_is_composed_without_reading_the_whole_zone(monkeypatch: pytest.MonkeyPatch) -> None:
+    cache, parser = CompositionCache(), ZoneUnitParser()
+    claims = [record_set(f"r{number}", f"r{number}", metadata={"finalizers": [CORE_FINALIZER]}) for number in range(60)]
+    units = [programmed(parser, spec, 1) for spec in (compose(inputs(*claims)).parts or {}).values()]
+    for claim in claims:
+        cache.observe(claim.key, claim)
+    stored = compose(with_pending_claims(inputs(units=units), cache), cache).current
+    for claim in claims:
+        cache.mark_if_converged(claim, stored.items[claim.key])
+
+    added = record_set("new", "new")
+    cache.observe(added.key, added)
+    monkeypatch.setattr(OverlayDict, "_flatten", lambda _: pytest.fail("iterated over all items"))
+    parts = compose(with_pending_claims(inputs(units=units), cache), cache).parts
+
+    assert parts is not None
+    assert parts[1] is units[1].spec
+    assert added.key in {item.key for item in parts[2].record_sets}

@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 
 from controllers.providers.hosted.zoneunit.content import desired_entries
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout, build_layout, infer_page_count
-from controllers.providers.hosted.zoneunit.snapshot import MAX_ENTRY_BYTES, stored_bytes
+from controllers.providers.hosted.zoneunit.snapshot import MAX_ENTRY_BYTES, SnapshotEntry, stored_bytes
 from tests.controllers.providers.hosted.builders import DOMAIN, build_items, colliding_texts, header, text_item
 from tests.effort import effort
-from zonemodel.hosted_zone import HostedZoneSpec, Page, PageRef
+from zonemodel.hosted_zone import SIGNER_TYPES, HostedRecordSet, HostedZoneSpec, Page, PageRef
 from zonemodel.snapshot import Snapshot, assemble
 
 BULK = "x" * 3000
@@ -120,3 +120,11 @@ def test_unchanged_entries_reuse_the_layout_unless_the_header_changes() -> None:
 def test_pages_of_another_count_are_not_reused() -> None:
     items = [text(number) for number in range(20)]
     assert layout_of(items, 4, layout_of(items, 8)) == layout_of(items, 4)
+
+
+@pytest.mark.parametrize(("texts", "page_count"), [(8, 0), (20, 16)])
+def test_signed_zone_stays_inline_longer_and_then_has_smaller_pages(texts: int, page_count: int) -> None:
+    entries = dict(desired_entries([build_items(*map(text, range(texts)))]))
+    signatures = SnapshotEntry.from_record(HostedRecordSet(name="@", type=SIGNER_TYPES["RRSIG"], ttl=0, wire=("AA==",)))
+    assert build_layout("zone", header(), entries, 0, None).page_count not in (0, page_count)
+    assert build_layout("zone", header(), entries | {signatures.key: signatures}, 0, None).page_count == page_count

@@ -1,0 +1,105 @@
+"""A dict whose copies share their entries, so that editing a copy of a large zone costs only as much as the edit."""
+
+from __future__ import annotations
+
+from collections.abc import ItemsView, Iterator, Mapping, MutableMapping, ValuesView
+from typing import Any, Final, Generic, NamedTuple, TypeVar
+
+K = TypeVar("K")
+V = TypeVar("V")
+
+MAX_OVERLAY_ENTRIES: Final = 256
+
+
+class _Layers(NamedTuple, Generic[K, V]):
+    """Shared entries, which are never modified, and one dict's changes to them. None marks a removal."""
+
+    base: dict[K, V]
+    overlay: dict[K, V | None]
+
+
+class OverlayDict(MutableMapping[K, V]):
+    """A modifiable copy of `source`. Values must not be None.
+
+    If `source` is an OverlayDict too, its entries are copied only when many changes have accumulated, or when something
+    iterates over them anyway. Several threads may read one that is no longer modified.
+    """
+
+    def __init__(self, source: Mapping[K, V]) -> None:
+        self._length = len(source)
+        if not isinstance(source, OverlayDict):
+            self._layers: _Layers[K, V] = _Layers(dict(source), {})
+            return
+        if len(source._layers.overlay) > MAX_OVERLAY_ENTRIES:
+            source._flatten()
+        base, overlay = source._layers
+        self._layers = _Layers(base, dict(overlay))
+
+    def get(self, key: K, default: Any = None) -> Any:
+        base, overlay = self._layers
+        value = overlay[key] if key in overlay else base.get(key)
+        return default if value is None else value
+
+    def __getitem__(self, key: K) -> V:
+        value: V | None = self.get(key)
+        if value is None:
+            raise KeyError(key)
+        return value
+
+    def __contains__(self, key: Any) -> bool:
+        return self.get(key) is not None
+
+    def __setitem__(self, key: K, value: V) -> None:
+        old = self.get(key)
+        if old is None:
+            self._length += 1
+        if old is not value:
+            self._layers.overlay[key] = value
+
+    def __delitem__(self, key: K) -> None:
+        if key not in self:
+            raise KeyError(key)
+        self._length -= 1
+        self._layers.overlay[key] = None
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[K]:
+        return iter(self._flatten())
+
+    def items(self) -> ItemsView[K, V]:
+        return _Items(self)
+
+    def values(self) -> ValuesView[V]:
+        return _Values(self)
+
+    def _flatten(self) -> dict[K, V]:
+        """Merge the overlay into a new base, and return that."""
+        base, overlay = self._layers
+        if not overlay:
+            return base
+        merged = dict(base)
+        for key, value in overlay.items():
+            if value is None:
+                merged.pop(key, None)
+            else:
+                merged[key] = value
+        self._layers = _Layers(merged, {})  # One assignment, so that a reader in another thread sees matching layers.
+        return merged
+
+
+class _Items(ItemsView[K, V]):
+    """A live view that does not look up every key, unlike the default."""
+
+    _mapping: OverlayDict[K, V]
+
+    def __iter__(self) -> Iterator[tuple[K, V]]:
+        return iter(self._mapping._flatten().items())
+
+
+class _Values(ValuesView[V]):
+    _mapping: OverlayDict[Any, V]
+
+    def __iter__(self) -> Iterator[V]:
+        return iter(self._mapping._flatten().values())
