@@ -17,8 +17,9 @@ from weakref import WeakValueDictionary
 from kube import errors
 from kube.decoding import UNREADABLE_REASON, Document, UnreadableObject, decode_document, salvage
 from kube.errors import KubeError, ResponseTooLarge, Unavailable, Unreadable
+from kube.http_transport import HttpTransport
 from kube.objects import ObjectKey, ResourceRef, dump_json
-from kube.transport import ClientConfig, ConfigLoader, Transport, WarningHandler
+from kube.transport import ClientConfig, ConfigLoader, Transport, TransportFactory, WarningHandler
 
 if TYPE_CHECKING:
     from structlog.typing import FilteringBoundLogger
@@ -198,7 +199,7 @@ class Client:
     """An API client, used as an async context manager. Failed requests always raise KubeError.
 
     `namespace` is empty for cluster-scoped resources and for lists across all namespaces. Methods that take an
-    object read the namespace and name from its metadata. `max_requests` limits concurrent requests other than watches.
+    object read the namespace and name from its metadata.
 
     Writes to one namespace can use only a few of the `connections`. Admission can hold up a tenant's objects, and
     that must leave connections for other namespaces and for the Lease.
@@ -206,18 +207,16 @@ class Client:
 
     def __init__(
         self,
-        config: ClientConfig | ConfigLoader,
+        config: ClientConfig | ConfigLoader | TransportFactory,
         *,
         field_manager: str = "dns-api",
         connections: int = 128,
-        max_requests: int | None = None,
         timeout_s: float = 30.0,
         warn: WarningHandler | None = None,
     ) -> None:
         self._config = config
         self._field_manager = field_manager
         self._connections = connections
-        self._request_limit = asyncio.Semaphore(max_requests) if max_requests else nullcontext()
         self._write_limits: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._timeout_s = timeout_s
         self._warn = warn
@@ -227,11 +226,14 @@ class Client:
     async def __aenter__(self) -> Self:
         if self._transport is not None:
             raise RuntimeError("the client is already open")
-        config = self._config if isinstance(self._config, ClientConfig) else await self._config()
-        self._transport = Transport(
-            config, connections=self._connections, user_agent=self._field_manager, warn=self._warn
-        )
+        self._transport = await self._create_transport()
         return self
+
+    async def _create_transport(self) -> Transport:
+        if isinstance(self._config, TransportFactory):
+            return self._config.create(self._field_manager, self._warn)
+        config = self._config if isinstance(self._config, ClientConfig) else await self._config()
+        return HttpTransport(config, connections=self._connections, user_agent=self._field_manager, warn=self._warn)
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
@@ -529,7 +531,7 @@ class Client:
         *,
         max_bytes: int | None = None,
     ) -> bytes:
-        async with self._write_limit(method, path), self._request_limit:
+        async with self._write_limit(method, path):
             return await self._require_transport().request(
                 method,
                 path,

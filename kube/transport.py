@@ -1,28 +1,17 @@
-"""The HTTP transport for the API client. A request is retried only once, after a 401 and a credential refresh."""
+"""The address and credentials of an API server, and the interface that carries a client's requests to it."""
 
 from __future__ import annotations
 
-import asyncio
 import io
-import socket
 import ssl
+from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
-from http import HTTPStatus
-from typing import Any, Final
-from urllib.parse import urlencode
+from typing import Final
 
-import aiohttp
-from aiohttp.client_proto import ResponseHandler
-from aiohttp.client_reqrep import ConnectionKey
-from aiohttp.connector import Connection
-from yarl import URL
-
-from kube import errors
-from kube.fencing import assert_leading
-from kube.tls import client_context
+from kube.errors import ResponseTooLarge
 
 
 async def _anonymous() -> str | None:
@@ -66,43 +55,24 @@ Query = Mapping[str, str]
 WarningHandler = Callable[[str], None]
 """Called once for each distinct Warning header (RFC 7234 section 5.5)."""
 
-CONNECT_TIMEOUT_S: Final = 10.0
 NO_RESPONSE_CODE: Final = "<error>"
 REQUEST_COUNTS: Final[Counter[tuple[str, str]]] = Counter()
 """Process-wide request counts by (status code or NO_RESPONSE_CODE, method)."""
-_LARGE_BODY_BYTES: Final = 256 * 1024
-_KEEP_ALIVE: Final = {"TCP_KEEPIDLE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
 
 
-class Transport:
-    """A pooled HTTP session. Requests and watches beyond `connections` wait for a free connection."""
+class Transport(ABC):
+    """A way to reach an API server. It must call `assert_leading` just before it sends a write."""
 
-    def __init__(
-        self, config: ClientConfig, *, connections: int, user_agent: str, warn: WarningHandler | None = None
-    ) -> None:
-        self._config = config
+    def __init__(self, url: str, ssl_context: ssl.SSLContext | None, warn: WarningHandler | None) -> None:
+        self.base_url = url.rstrip("/")
+        self.ssl_context = ssl_context
         self._report_warning = warn or _log_warning
-        self.base_url = config.url.rstrip("/")
-        self.ssl_context = config.ssl_context
-        self._refresh_task: asyncio.Task[bool] | None = None
         self._warned: set[str] = set()
-        tls = config.ssl_context or (client_context() if config.url.startswith("https:") else True)
-        self._session = aiohttp.ClientSession(
-            connector=_AbortingConnector(limit=connections, ssl=tls, socket_factory=_create_keepalive_socket),
-            request_class=_FencedRequest,
-            headers={"Accept": "application/json", "Accept-Encoding": "identity", "User-Agent": user_agent},
-            cookie_jar=aiohttp.DummyCookieJar(),
-            auto_decompress=False,
-        )
-        self._options: dict[str, Any] = {"allow_redirects": False}
-        if config.tls_server_name:
-            self._options["server_hostname"] = config.tls_server_name
-        if config.proxy:
-            self._options |= {"proxy": config.proxy, "proxy_headers": config.proxy_headers}
 
-    async def close(self) -> None:
-        await self._session.close()
+    @abstractmethod
+    async def close(self) -> None: ...
 
+    @abstractmethod
     async def request(
         self,
         method: str,
@@ -116,107 +86,15 @@ class Transport:
         max_bytes: int | None = None,
     ) -> bytes:
         """Send a request and return the response body. Raises KubeError, or ResponseTooLarge beyond `max_bytes`."""
-        timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S)
-        async with self._open(method, path, query, timeout, body, media_type, accept) as response:
-            if max_bytes is None:
-                return await response.read()
-            received = io.BytesIO()
-            async for chunk in response.content.iter_any():
-                received.write(chunk)
-                if received.tell() > max_bytes:
-                    raise errors.ResponseTooLarge(f"{method} {path}: the response exceeds {max_bytes} bytes")
-            return received.getvalue()
 
-    @asynccontextmanager
-    async def stream(
+    @abstractmethod
+    def stream(
         self, path: str, query: Query, *, timeout_s: float, idle_timeout_s: float, accept: str | None = None
-    ) -> AsyncIterator[AsyncIterator[bytes]]:
+    ) -> AbstractAsyncContextManager[AsyncIterator[bytes]]:
         """Stream the body of a GET response in chunks.
 
         Raises KubeError. Iteration raises Unavailable if the connection fails or either timeout expires.
         """
-        timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S, sock_read=idle_timeout_s)
-        async with self._open("GET", path, query, timeout, None, None, accept) as response:
-            yield response.content.iter_any()
-
-    @asynccontextmanager
-    async def _open(
-        self,
-        method: str,
-        path: str,
-        query: Query,
-        timeout: aiohttp.ClientTimeout,
-        body: bytes | None,
-        media_type: str | None,
-        accept: str | None,
-    ) -> AsyncIterator[aiohttp.ClientResponse]:
-        url = URL(f"{self.base_url}{path}?{urlencode(query)}" if query else self.base_url + path, encoded=True)
-        headers = {"Content-Type": media_type} if media_type else {}
-        if accept:
-            headers["Accept"] = accept
-        try:
-            response = await self._send(method, url, headers, body, timeout)
-            async with response:
-                await self._check_response(response)
-                yield response
-        except (aiohttp.ClientError, OSError) as error:  # OSError includes TimeoutError
-            raise errors.from_transport(error, f"{method} {self.base_url}{path}") from error
-
-    async def _send(
-        self, method: str, url: URL, headers: dict[str, str], body: bytes | None, timeout: aiohttp.ClientTimeout
-    ) -> aiohttp.ClientResponse:
-        """Send a request, retrying once after a 401 if the credentials have changed."""
-        authorization = await self._config.authorization()
-        response = await self._send_once(authorization, method, url, headers, body, timeout)
-        if response.status != HTTPStatus.UNAUTHORIZED:
-            return response
-        try:
-            renewed = await self._refresh_credentials(authorization)
-        except BaseException:
-            response.release()
-            raise
-        if not renewed:
-            return response
-        response.release()
-        return await self._send_once(await self._config.authorization(), method, url, headers, body, timeout)
-
-    async def _send_once(
-        self,
-        authorization: str | None,
-        method: str,
-        url: URL,
-        headers: dict[str, str],
-        body: bytes | None,
-        timeout: aiohttp.ClientTimeout,
-    ) -> aiohttp.ClientResponse:
-        if authorization:
-            headers = {**headers, "Authorization": authorization}
-        # Stream large bodies to avoid blocking the event loop.
-        data = io.BytesIO(body) if body is not None and len(body) > _LARGE_BODY_BYTES else body
-        try:
-            response = await self._session.request(
-                method, url, headers=headers, data=data, timeout=timeout, **self._options
-            )
-        except (aiohttp.ClientError, OSError):
-            REQUEST_COUNTS[NO_RESPONSE_CODE, method] += 1
-            raise
-        REQUEST_COUNTS[str(response.status), method] += 1
-        return response
-
-    async def _refresh_credentials(self, rejected: str | None) -> bool:
-        """Return whether new credentials are available. Concurrent callers share one refresh."""
-        if await self._config.authorization() != rejected:
-            return True
-        if self._refresh_task is None or self._refresh_task.done():
-            self._refresh_task = asyncio.ensure_future(self._config.renew())
-        return await asyncio.shield(self._refresh_task)
-
-    async def _check_response(self, response: aiohttp.ClientResponse) -> None:
-        for warning in response.headers.getall("Warning", ()):
-            self.warn(warning)
-        if response.status >= HTTPStatus.MULTIPLE_CHOICES:
-            body = await response.read()
-            raise errors.from_response(response.status, body, response.headers.get("Retry-After"))
 
     def warn(self, text: str) -> None:
         """Report a warning, unless the same one was reported before."""
@@ -225,41 +103,24 @@ class Transport:
             self._report_warning(text)
 
 
-class _AbortingConnector(aiohttp.TCPConnector):
-    """A connector that aborts connections that cannot be reused, such as those of cancelled watches.
+@dataclass(frozen=True, slots=True)
+class TransportFactory:
+    """A client configuration that replaces HTTP. `create` receives the user agent and the warning handler."""
 
-    A graceful TLS shutdown waits for the peer, so the socket could outlive the session and its event loop.
-    """
-
-    def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
-        if (should_close or protocol.should_close) and protocol.transport is not None and protocol.is_connected():
-            protocol.transport.abort()
-        super()._release(key, protocol, should_close=should_close)
+    create: Callable[[str, WarningHandler | None], Transport]
 
 
-class _FencedRequest(aiohttp.ClientRequest):
-    """A request that checks leadership just before a write, because the Lease can expire while it waits for a
-    connection.
-    """
-
-    async def send(self, conn: Connection) -> aiohttp.ClientResponse:
-        if self.method != "GET":
-            assert_leading()
-        return await super().send(conn)
+async def read_body(chunks: AsyncIterator[bytes], max_bytes: int | None, operation: str) -> bytes:
+    """Join the chunks of a response. Raises ResponseTooLarge as soon as they exceed `max_bytes`."""
+    received = io.BytesIO()
+    async for chunk in chunks:
+        received.write(chunk)
+        if max_bytes is not None and received.tell() > max_bytes:
+            raise ResponseTooLarge(f"{operation}: the response exceeds {max_bytes} bytes")
+    return received.getvalue()
 
 
 def _log_warning(text: str) -> None:
     import structlog  # Imported lazily to keep CLI startup fast.
 
     structlog.get_logger(__name__).warning("API server warning", text=text)
-
-
-def _create_keepalive_socket(address: tuple[Any, ...]) -> socket.socket:
-    """Create a socket whose TCP keepalive detects a dead peer within about a minute."""
-    family, kind, protocol, _, _ = address
-    connection = socket.socket(family, kind, protocol)
-    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in _KEEP_ALIVE.items():
-        if (option := getattr(socket, name, None)) is not None:  # These options are platform-specific.
-            connection.setsockopt(socket.IPPROTO_TCP, option, value)
-    return connection

@@ -1,13 +1,11 @@
-"""HTTP handlers for the API verbs."""
+"""Handlers for the API verbs."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
-from contextlib import suppress
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 
 import orjson
-from aiohttp import web
 
 from standalone.apiserver import delete, patch, read, watch, write
 from standalone.apiserver.context import ApiContext, WriteResult
@@ -23,6 +21,7 @@ from standalone.apiserver.encoding import (
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION
 from standalone.apiserver.request import (
     ADMIN,
+    ApiRequest,
     FieldValidation,
     ListOptions,
     RequestTarget,
@@ -32,63 +31,36 @@ from standalone.apiserver.request import (
     parse_list_options,
     parse_write_options,
 )
-from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS, TimeSlice
+from standalone.apiserver.response import Response, Stream
+from standalone.apiserver.scheduling import MAX_BATCH_BYTES, MAX_BATCH_ITEMS
 from standalone.apiserver.virtual import VirtualResources
 from standalone.resource import PatchType, Resource
 from standalone.status import ApiError, method_not_allowed
 from standalone.store.record import Event
 
 
-def build_response(code: int, content: bytes) -> web.Response:
-    """Return a JSON response."""
-    return web.Response(status=code, body=content, headers={"Content-Type": JSON})
-
-
-def build_write_response(resource: Resource, result: WriteResult, response_format: ResponseFormat) -> web.Response:
-    """Build the response to a write. Warnings become `Warning` headers with code 299 (RFC 7234)."""
+def build_write_response(resource: Resource, result: WriteResult, response_format: ResponseFormat) -> Response:
     if result.record is not None:
         content = encode_object(resource, result.record, response_format)
     elif result.obj.get("kind") == "Status":
         content = orjson.dumps(result.obj)
     else:
         content = encode_decoded(resource, result.obj, response_format)
-    response = build_response(result.code, content)
-    _add_warnings(response, result.warnings)
-    return response
-
-
-def _add_warnings(response: web.Response, warnings: Iterable[str]) -> None:
-    for warning in warnings:
-        response.headers.add("Warning", f'299 - "{_escape_header_text(warning)}"')
-
-
-def _escape_header_text(text: str) -> str:
-    """Escape text for an HTTP quoted-string, replacing non-printable characters with spaces."""
-    printable = "".join(character if character.isprintable() else " " for character in text)
-    return printable.replace("\\", "\\\\").replace('"', '\\"')
-
-
-def build_error_response(error: ApiError) -> web.Response:
-    headers = {"Content-Type": JSON}
-    if error.retry_after_s is not None:
-        headers["Retry-After"] = str(error.retry_after_s)
-    response = web.Response(status=error.code, body=orjson.dumps(error.status), headers=headers)
-    _add_warnings(response, error.warnings)
-    return response
+    return Response(result.code, content, warnings=result.warnings)
 
 
 @dataclass(frozen=True, slots=True)
 class RequestContext:
-    """An HTTP request with its target resource and negotiated response format."""
+    """A request with its target resource and negotiated response format."""
 
-    request: web.BaseRequest
+    request: ApiRequest
     target: RequestTarget
     response_format: ResponseFormat
 
 
 _OPTION_KINDS = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions"}
 
-VerbHandler = Callable[[RequestContext], Awaitable[web.StreamResponse]]
+VerbHandler = Callable[[RequestContext], Awaitable[Response | Stream]]
 
 
 class ResourceHandlers:
@@ -125,7 +97,7 @@ class ResourceHandlers:
             if self._api.registry.lookup(resource.group, resource.version, resource.plural) is None:
                 stream.subscription.close()
 
-    async def dispatch(self, request: web.BaseRequest, target: RequestTarget) -> web.StreamResponse:
+    async def dispatch(self, request: ApiRequest, target: RequestTarget) -> Response | Stream:
         """Call the handler for the request's verb. Raises ApiError."""
         verbs = self._object_handlers if target.name else self._collection_handlers
         name, verb = verbs.get(request.method, ("", None))
@@ -133,50 +105,38 @@ class ResourceHandlers:
         allowed = target.resource.subresources.get(target.subresource, target.resource.verbs)
         if verb is None or name not in allowed or (across_namespaces and name != "list"):
             raise method_not_allowed()
-        response_format = negotiate(request.headers.get("Accept", ""), parse_include_object(request.query))
+        response_format = negotiate(request.accept, parse_include_object(request.query))
         return await verb(RequestContext(request, target, response_format))
 
-    async def _get(self, context: RequestContext) -> web.StreamResponse:
+    async def _get(self, context: RequestContext) -> Response:
         target, options = context.target, parse_list_options(context.request.query)
         record = read.get(self._api, target, options)
-        return build_response(200, encode_object(target.resource, record, context.response_format))
+        return Response(200, encode_object(target.resource, record, context.response_format))
 
-    async def _list(self, context: RequestContext) -> web.StreamResponse:
+    async def _list(self, context: RequestContext) -> Response | Stream:
         options = parse_list_options(context.request.query)
         if parse_bool(context.request.query, "watch"):
-            return await self._watch(context, options)
+            return self._watch(context, options)
         page = await read.list_page(self._api, context.target, options)
-        return await _send_page(context, page)
+        return _build_page_response(context, page)
 
-    async def _watch(self, context: RequestContext, options: ListOptions) -> web.StreamResponse:
+    def _watch(self, context: RequestContext, options: ListOptions) -> Response | Stream:
         """Stream watch events. An expired resourceVersion is reported as an ERROR event."""
-        request = context.request
-        response = web.StreamResponse(headers={"Content-Type": JSON, "Cache-Control": "no-cache, private"})
         try:
-            stream = watch.start(self._api, context.target, options, context.response_format)
+            opened = watch.start(self._api, context.target, options, context.response_format)
         except ApiError as error:
             if error.code != 410:
                 raise
-            await response.prepare(request)
-            await response.write(watch.encode_error_frame(error))
-            return response
-        self._watches.add(stream)
-        try:
-            await response.prepare(request)
-            time_slice = TimeSlice()
-            async for chunk in stream.chunks():
-                if request.transport is None:
-                    break
-                await response.write(chunk)
-                await time_slice.yield_if_expired()
-        except ConnectionError:
-            pass  # The client disconnected.
-        finally:
-            self._watches.discard(stream)
-            stream.close()
-        return response
+            return Response(200, watch.encode_error_frame(error))
+        self._watches.add(opened)
 
-    async def _create(self, context: RequestContext) -> web.StreamResponse:
+        def release() -> None:
+            self._watches.discard(opened)
+            opened.close()
+
+        return Stream(opened.chunks(), release)
+
+    async def _create(self, context: RequestContext) -> Response:
         obj, options = await self._read_object(context), await self._read_write_options(context)
         if virtual := self._virtual_resources.get((context.target.resource.api_version, context.target.resource.kind)):
             result = virtual.create(self._api, context.target, obj, options)
@@ -184,37 +144,35 @@ class ResourceHandlers:
             result = await write.create_object(self._api, context.target, obj, options, ADMIN)
         return build_write_response(context.target.resource, result, context.response_format)
 
-    async def _update(self, context: RequestContext) -> web.StreamResponse:
+    async def _update(self, context: RequestContext) -> Response:
         obj, options = await self._read_object(context), await self._read_write_options(context)
         result = await write.replace_object(self._api, context.target, obj, options, ADMIN)
         return build_write_response(context.target.resource, result, context.response_format)
 
-    async def _patch(self, context: RequestContext) -> web.StreamResponse:
+    async def _patch(self, context: RequestContext) -> Response:
         kind = patch.parse_patch_type(context.target.resource, context.request.content_type)
-        content = await context.request.read()
+        content = context.request.body
         decode = decode_yaml if kind is PatchType.APPLY else decode_json
         decoded = await self._api.executor.run(len(content), lambda: decode(content))
         options = await self._read_write_options(context)
         result = await patch.patch(self._api, context.target, kind, decoded, options, ADMIN)
         return build_write_response(context.target.resource, result, context.response_format)
 
-    async def _delete(self, context: RequestContext) -> web.StreamResponse:
-        options = await _read_delete_options(context)
+    async def _delete(self, context: RequestContext) -> Response:
+        options = _read_delete_options(context.request)
         result = await delete.delete(self._api, context.target, options, ADMIN)
         return build_write_response(context.target.resource, result, context.response_format)
 
     async def _read_object(self, context: RequestContext) -> dict[str, object]:
-        request, content = context.request, await context.request.read()
+        request, content = context.request, context.request.body
         return await self._api.executor.run(
             len(content), lambda: decode_object(content, request.content_type, context.target.resource)
         )
 
     async def _read_write_options(self, context: RequestContext) -> WriteOptions:
         """Parse the write options. The slow duplicate-key check runs only if the client sets fieldValidation."""
-        request, content = context.request, await context.request.read()
-        options = parse_write_options(
-            request.query, request.headers.get("User-Agent", ""), _OPTION_KINDS[request.method]
-        )
+        request, content = context.request, context.request.body
+        options = parse_write_options(request.query, request.user_agent, _OPTION_KINDS[request.method])
         options = replace(options, body_bytes=len(content))
         validation_requested = (
             "fieldValidation" in request.query and options.field_validation is not FieldValidation.IGNORE
@@ -224,30 +182,26 @@ class ResourceHandlers:
         duplicates = await self._api.executor.run(len(content), lambda: tuple(find_duplicate_fields(content)))
         return replace(options, duplicate_fields=duplicates)
 
-    async def _delete_collection(self, context: RequestContext) -> web.StreamResponse:
-        target, options = context.target, await _read_delete_options(context)
+    async def _delete_collection(self, context: RequestContext) -> Response | Stream:
+        target, options = context.target, _read_delete_options(context.request)
         page = await read.list_page(self._api, target, parse_list_options(context.request.query))
         await delete.delete_collection(self._api, target, page.records, options, ADMIN)
-        return await _send_page(context, page)
+        return _build_page_response(context, page)
 
 
-async def _send_page(context: RequestContext, page: read.Page) -> web.StreamResponse:
-    """Send a list response, streaming large lists so that they do not block the event loop."""
+def _build_page_response(context: RequestContext, page: read.Page) -> Response | Stream:
+    """Stream a large list, so that it does not block the event loop."""
     chunks = encode_page(context.target.resource, page, context.response_format)
     if len(page.records) <= MAX_BATCH_ITEMS and sum(len(record.body) for record in page.records) <= MAX_BATCH_BYTES:
-        return build_response(200, b"".join(chunks))
-    response = web.StreamResponse(headers={"Content-Type": JSON})
-    await response.prepare(context.request)
-    time_slice = TimeSlice()
-    with suppress(ConnectionError):  # The client disconnected.
-        for chunk in chunks:
-            await response.write(chunk)
-            await time_slice.yield_if_expired()
-    return response
+        return Response(200, b"".join(chunks))
+    return Stream(_to_async(chunks))
 
 
-async def _read_delete_options(context: RequestContext) -> delete.DeleteOptions:
-    request = context.request
-    content = await request.read()
-    body = decode_object(content, request.content_type, None) if content else None
+async def _to_async(chunks: Iterable[bytes]) -> AsyncGenerator[bytes]:
+    for chunk in chunks:
+        yield chunk
+
+
+def _read_delete_options(request: ApiRequest) -> delete.DeleteOptions:
+    body = decode_object(request.body, request.content_type, None) if request.body else None
     return delete.parse_delete_options(body, request.query)

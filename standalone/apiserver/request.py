@@ -1,4 +1,4 @@
-"""The target, user and query options of an API request."""
+"""An API request, and its target, user and query options."""
 
 from __future__ import annotations
 
@@ -57,6 +57,19 @@ class Query(Protocol):
     def getall(self, name: str, default: list[str], /) -> list[str]: ...
 
     def __contains__(self, name: object, /) -> bool: ...
+
+
+@dataclass(frozen=True, slots=True)
+class ApiRequest:
+    """An authorized request, from an HTTP connection or from this process. `path` is percent-encoded."""
+
+    method: str
+    path: str
+    query: Query
+    body: bytes
+    content_type: str
+    accept: str
+    user_agent: str
 
 
 class FieldValidation(StrEnum):

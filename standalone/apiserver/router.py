@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -14,9 +13,10 @@ from aiohttp import HttpVersion11, web
 
 from standalone import discovery
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.handlers import ResourceHandlers, build_error_response
+from standalone.apiserver.handlers import ResourceHandlers
 from standalone.apiserver.name_servers import NameServerAccess
-from standalone.apiserver.request import RequestTarget
+from standalone.apiserver.request import ApiRequest, RequestTarget
+from standalone.apiserver.response import Response, Stream, build_error_response, send_stream, to_http
 from standalone.apiserver.virtual import VirtualResources
 from standalone.openapi import swagger, v3
 from standalone.registry import Registry
@@ -181,59 +181,89 @@ class Router:
         self._handlers.close()
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
-        """Handle a request, converting errors to Status responses."""
+        """Handle an HTTP request, converting errors to Status responses."""
         try:
             return await self._route(request)
-        except ApiError as error:
-            return build_error_response(error)
-        except ObjectTooLargeError as error:
-            return build_error_response(too_large(f"etcdserver: request is too large: {error}"))
-        except CommitError as error:
-            return build_error_response(internal_error(str(error)))
-        except web.HTTPRequestEntityTooLarge:
-            return build_error_response(too_large(f"Request entity too large: limit is {MAX_BODY_BYTES}"))
-        except (ConnectionError, asyncio.CancelledError):
+        except ConnectionError:
             raise
-        except Exception as error:  # Clients expect a Status even for unexpected errors.
-            if _is_recursion_error(error):
-                return build_error_response(bad_request("the body of the request is nested too deeply"))
-            log.exception("request failed", method=request.method, path=request.path)
-            return build_error_response(internal_error(f"{type(error).__name__}: {error}"))
+        except Exception as error:  # noqa: BLE001 - clients expect a Status even for unexpected errors
+            return to_http(build_error_response(_to_api_error(error, request.method, request.path)))
+
+    async def call(self, request: ApiRequest) -> Response | Stream:
+        """Handle a request of this process, which needs no credentials. Errors become Status responses."""
+        try:
+            if len(request.body) > MAX_BODY_BYTES:
+                raise _body_too_large()
+            return await self._serve(request, self._find_target(request.path))
+        except Exception as error:  # noqa: BLE001 - clients expect a Status even for unexpected errors
+            return build_error_response(_to_api_error(error, request.method, request.path))
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
         server = self._name_servers.authenticate(request)
         if server is None:
             self._authenticate(request)
             await _send_continue(request)
-            return await self._serve(request, self._find_target(request))
+            return await self._serve_http(request, self._find_target(request.rel_url.raw_path))
         with self._name_servers.until_revoked(server, request):
-            target = self._find_target(request)
+            target = self._find_target(request.rel_url.raw_path)
             await self._name_servers.authorize(server, request, target)
-            return await self._serve(request, target)
+            return await self._serve_http(request, target)
 
-    def _find_target(self, request: web.BaseRequest) -> RequestTarget | None:
+    def _find_target(self, raw_path: str) -> RequestTarget | None:
         """Return None if the path is not that of a resource. Raises ApiError 404."""
-        path = parse_path(request.rel_url.raw_path)
+        path = parse_path(raw_path)
         resource = None if path is None else self._registry.lookup(path.group, path.version, path.plural)
         if path is None or resource is None:
             return None
         _check_path(path, resource)
         return RequestTarget(resource, path.namespace, path.name, path.subresource)
 
-    async def _serve(self, request: web.BaseRequest, target: RequestTarget | None) -> web.StreamResponse:
+    async def _serve_http(self, request: web.BaseRequest, target: RequestTarget | None) -> web.StreamResponse:
+        needs_body = target is not None and request.method != "GET"
+        received = ApiRequest(
+            method=request.method,
+            path=request.rel_url.raw_path,
+            query=request.query,
+            body=await request.read() if needs_body else b"",
+            content_type=request.content_type if needs_body else "",
+            accept=request.headers.get("Accept", ""),
+            user_agent=request.headers.get("User-Agent", ""),
+        )
+        response = await self._serve(received, target)
+        return await send_stream(request, response) if isinstance(response, Stream) else to_http(response)
+
+    async def _serve(self, request: ApiRequest, target: RequestTarget | None) -> Response | Stream:
         if target is not None:
             return await self._handlers.dispatch(request, target)
-        if request.path == "/readyz" and (problem := await self._store.find_write_problem()):
+        path = unquote(request.path)
+        if path == "/readyz" and (problem := await self._store.find_write_problem()):
             raise unavailable(f"changes cannot be saved: {problem}")
-        return self._serve_document(request)
-
-    def _serve_document(self, request: web.BaseRequest) -> web.Response:
-        document = self._documents.find(request.rel_url.path, request.headers.get("Accept", ""))
+        document = self._documents.find(path, request.accept)
         if document is None:
             raise path_not_found()
         if request.method not in ("GET", "HEAD"):
             raise method_not_allowed()
-        return web.Response(body=document.content, headers={"Content-Type": document.content_type})
+        return Response(200, document.content, document.content_type)
+
+
+def _to_api_error(error: Exception, method: str, path: str) -> ApiError:
+    """Translate the failure of a request, and log it if it is unexpected."""
+    if isinstance(error, ApiError):
+        return error
+    if isinstance(error, ObjectTooLargeError):
+        return too_large(f"etcdserver: request is too large: {error}")
+    if isinstance(error, CommitError):
+        return internal_error(str(error))
+    if isinstance(error, web.HTTPRequestEntityTooLarge):
+        return _body_too_large()
+    if _is_recursion_error(error):
+        return bad_request("the body of the request is nested too deeply")
+    log.error("request failed", method=method, path=path, exc_info=error)
+    return internal_error(f"{type(error).__name__}: {error}")
+
+
+def _body_too_large() -> ApiError:
+    return too_large(f"Request entity too large: limit is {MAX_BODY_BYTES}")
 
 
 def _is_recursion_error(error: Exception) -> bool:

@@ -17,16 +17,17 @@ from aiohttp import web
 
 from kube.http_server import HttpLimits, HttpListener
 from kube.tls import client_context
-from kube.transport import ClientConfig, config_with_token
+from kube.transport import ClientConfig, TransportFactory, config_with_token
 from standalone.apiserver.admission import AdmissionChain, AdmissionHandler, AdmissionWebhook, parse_operations
 from standalone.apiserver.cleanup.crd import CrdFinalizer
 from standalone.apiserver.cleanup.event_ttl import EventTtlController
 from standalone.apiserver.cleanup.garbage_collector import GarbageCollector
 from standalone.apiserver.cleanup.namespace import NamespaceController
 from standalone.apiserver.context import ApiContext
-from standalone.apiserver.handlers import build_error_response
+from standalone.apiserver.in_process import InProcessTransport
 from standalone.apiserver.kinds.resources import CUSTOM_RESOURCE_DEFINITION, NAMESPACE, VIRTUAL_VERBS, build_resource
-from standalone.apiserver.request import ADMIN, RequestTarget, WriteOptions
+from standalone.apiserver.request import ADMIN, ApiRequest, RequestTarget, WriteOptions
+from standalone.apiserver.response import Response, Stream, build_error_response, to_http
 from standalone.apiserver.router import MAX_BODY_BYTES, Router
 from standalone.apiserver.security import SecurityConfig, load_security_config
 from standalone.apiserver.virtual import REVIEWS, VirtualHandler, VirtualResource
@@ -97,7 +98,7 @@ class ApiListener(ABC):
         return self._security
 
     def access(self) -> ClientConfig:
-        """Return the URL and credentials for a client in this process."""
+        """Return the URL and credentials for a client that uses HTTP."""
         context = client_context(cadata=self.security.ca_pem.decode())
         return config_with_token(self.url, self.security.token, context)
 
@@ -176,6 +177,15 @@ class ApiServer(ApiListener):
             await self._store.close()
         self._store = self._router = None
 
+    def in_process(self) -> TransportFactory:
+        """Return the configuration for a Client on the server's event loop, which bypasses HTTP."""
+        return TransportFactory(partial(InProcessTransport, self._call, self.url))
+
+    async def _call(self, request: ApiRequest) -> Response | Stream:
+        if self._router is None:
+            return build_error_response(unavailable("the API server has stopped"))
+        return await self._router.call(request)
+
     @property
     def writes(self) -> Counter[tuple[str, str]]:
         """The number of committed writes since startup, by (group, plural)."""
@@ -243,5 +253,5 @@ class UnavailableApi(ApiListener):
         try:
             self._authenticate(request)
         except ApiError as error:
-            return build_error_response(error)
-        return build_error_response(unavailable(self._message))
+            return to_http(build_error_response(error))
+        return to_http(build_error_response(unavailable(self._message)))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncGenerator, Iterator
 from dataclasses import dataclass
 
 import orjson
@@ -43,7 +43,7 @@ class Watch:
     def close(self) -> None:
         self.api.store.unsubscribe(*self.target.resource.storage_key, self.subscription)
 
-    async def chunks(self) -> AsyncIterator[bytes]:
+    async def chunks(self) -> AsyncGenerator[bytes]:
         """Yield batches of encoded events until the watch times out or the client falls behind.
 
         An idle watch yields periodically so that the caller can detect a disconnected client.

@@ -77,8 +77,6 @@ async def _is_programmed(client: Client, ref: ResourceRef, key: ObjectKey) -> bo
 
 
 WEBHOOK_NAME: Final = "validate.dns.appthrust.io"
-MAX_REQUESTS: Final = 24
-"""Both ends of each TLS connection are in this process, and their buffers take about 1 MB."""
 LEASE_DURATION_S: Final = 900.0
 """The Lease is long because there is only one candidate and each renewal writes to disk."""
 
@@ -169,7 +167,7 @@ async def run_components(
         on_failure = stack.enter_context(ExitStack())
         if not had_kubeconfig:
             on_failure.callback(config.kubeconfig.unlink, missing_ok=True)
-        client = await stack.enter_async_context(Client(api.access(), max_requests=MAX_REQUESTS))
+        client = await stack.enter_async_context(Client(api.in_process()))
         async with _blame_failing_writes(api):
             await install(client)
         console.print_starting("manager")

@@ -223,12 +223,6 @@ async def test_many_requests_run_in_parallel(api: FakeApi, client: Client) -> No
     assert 1 < api.connections <= 128
 
 
-async def test_max_requests_limits_the_connections(api: FakeApi) -> None:
-    async with Client(ClientConfig(api.url), max_requests=2) as client:
-        await asyncio.gather(*(client.list(THINGS) for _ in range(10)))
-    assert api.connections <= 2
-
-
 async def test_warning_header_does_not_fail_the_request(api: FakeApi, client: Client) -> None:
     api.fail_next(lambda: web.json_response(thing("a"), headers={"Warning": '299 - "x.io/v1 Thing is deprecated"'}))
     assert await client.get(THINGS, namespace="ns", name="a") == thing("a")

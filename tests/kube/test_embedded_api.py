@@ -75,9 +75,10 @@ async def server(tmp_path: Path) -> AsyncIterator[ApiServer]:
         yield running
 
 
-@pytest.fixture
-async def client(server: ApiServer) -> AsyncIterator[Client]:
-    async with Client(ClientConfig(server.url), field_manager="tester") as opened:
+@pytest.fixture(params=["http", "in process"])
+async def client(server: ApiServer, request: pytest.FixtureRequest) -> AsyncIterator[Client]:
+    config = ClientConfig(server.url) if request.param == "http" else server.in_process()
+    async with Client(config, field_manager="tester") as opened:
         yield opened
 
 

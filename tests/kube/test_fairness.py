@@ -10,8 +10,9 @@ import pytest
 from kube import fairness
 from kube.client import MAX_WRITES_PER_NAMESPACE, Client
 from kube.fairness import FairScheduler
+from kube.http_transport import HttpTransport
 from kube.objects import ObjectKey
-from kube.transport import ClientConfig, Transport
+from kube.transport import ClientConfig
 from kube.workqueue import WorkQueue
 from tests.kube.test_informer import THINGS, thing
 
@@ -99,13 +100,13 @@ async def test_backlog_of_one_namespace_does_not_delay_another() -> None:
 async def test_stalled_writes_in_one_namespace_leave_connections_for_others(monkeypatch: pytest.MonkeyPatch) -> None:
     sent: list[str] = []
 
-    async def request(self: Transport, method: str, path: str, *_: object, **__: object) -> bytes:
+    async def request(self: HttpTransport, method: str, path: str, *_: object, **__: object) -> bytes:
         sent.append(path)
         if "/busy/" in path and method != "GET":
             await asyncio.Event().wait()
         return b"{}"
 
-    monkeypatch.setattr(Transport, "request", request)
+    monkeypatch.setattr(HttpTransport, "request", request)
     async with Client(ClientConfig("http://127.0.0.1:1")) as client:
         stalled = asyncio.gather(*(client.create(THINGS, thing("a", namespace="busy")) for _ in range(200)))
         await asyncio.sleep(1)
