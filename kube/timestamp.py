@@ -46,7 +46,7 @@ def utc_now() -> datetime:
 
 def format_time(timestamp: datetime) -> str:
     """Format as `metav1.Time`, with second precision."""
-    return timestamp.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return f"{timestamp.astimezone(UTC).isoformat()[:19]}Z"  # Several times faster than strftime.
 
 
 def format_micro_time(timestamp: datetime) -> str:

@@ -94,7 +94,7 @@ def truncate(text: str, limit: int) -> str:
     return text if len(text) <= limit else f"{text[:limit]}..."
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # Validating one object creates dozens, and a frozen one takes three times as long to create.
 class Field:
     """A field's path within a manifest, and its JSON value (None if absent)."""
 

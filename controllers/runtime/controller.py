@@ -23,7 +23,8 @@ _log = structlog.get_logger(__name__)
 K = TypeVar("K", bound=Hashable)
 
 _SPARE_WORKERS: Final = 2
-_MIN_COOLDOWN_S: Final = 0.005
+_MIN_COOLDOWN_S: Final = 0.05
+"""Shorter reconciles have no cooldown. One change takes several in a row, and a cooldown would delay each of them."""
 _MAX_CONFLICT_RETRY_S: Final = 0.5
 _TRANSIENT_ERRORS: Final = (Forbidden, ResourceNotServed, Unauthorized)
 """kube-apiserver returns these briefly after startup, until it has loaded RBAC rules, CRDs and tokens."""

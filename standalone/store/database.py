@@ -311,7 +311,8 @@ class Committer:
         self._database = database
         self._loop = loop
         self._on_commit = on_commit
-        self._queue: SimpleQueue[Event | int | None] = SimpleQueue()
+        self._queue: SimpleQueue[list[Event] | int | None] = SimpleQueue()
+        self._gathered: list[Event] = []
         self._failing = False
         self._using_database = Lock()
         self._thread = Thread(target=self._run, name="store-committer", daemon=True)
@@ -319,10 +320,19 @@ class Committer:
 
     def submit(self, event: Event) -> None:
         """Queue an event. Events are committed in submission order."""
-        self._queue.put(event)
+        # Waking the thread for each event would give the first of several concurrent writes a commit of its own.
+        if not self._gathered:
+            self._loop.call_soon(self._hand_over)
+        self._gathered.append(event)
+
+    def _hand_over(self) -> None:
+        if self._gathered:
+            self._queue.put(self._gathered)
+            self._gathered = []
 
     def compact(self, compacted_version: int) -> None:
         """Queue a compaction up to `compacted_version`, to run after the pending commits."""
+        self._hand_over()
         self._queue.put(compacted_version)
 
     async def find_write_problem(self) -> str | None:
@@ -342,6 +352,7 @@ class Committer:
 
     async def close(self) -> None:
         """Commit the queued events, stop the thread and wait for the remaining callbacks."""
+        self._hand_over()
         self._queue.put(None)
         await asyncio.to_thread(self._thread.join)
         await asyncio.sleep(0)  # Let the last on_commit callback run.
@@ -361,9 +372,9 @@ class Committer:
         """Wait for work, then return the queued events and the compaction request that follows them, if any."""
         batch: list[Event] = []
         item = self._queue.get()
-        while isinstance(item, Event):
-            batch.append(item)
-            if len(batch) == MAX_BATCH:
+        while isinstance(item, list):
+            batch += item
+            if len(batch) >= MAX_BATCH:
                 return batch, None
             try:
                 item = self._queue.get_nowait()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any, Final
 
 import dns.name
@@ -26,6 +27,9 @@ MAX_PARTS: Final = 10_000
 """The most fields, labels and list items that are parsed at once. Each takes about 20 microseconds."""
 EXPECTED_SIZE: Final = f"records that fit in a DNS message, with at most {MAX_PARTS} fields, labels and list items"
 _FREE_LABELS: Final = 32
+_CACHED_RECORDS: Final = 256
+"""One change parses each of its records about ten times, in admission and in every controller that it passes."""
+_MAX_CACHED_LENGTH: Final = 256
 
 _TOKEN: Final = re.compile(r'(?:"(?:[^"\\]|\\.)*+"|\\.|\S)++')
 _FIELD: Final = re.compile(r'(?:=?"(?:[^"\\]|\\.)*+"?|(?:[^\s"\\()=]|=(?!")|\\.?)++|[()])', re.DOTALL)
@@ -74,6 +78,17 @@ def parse_rdatas(code: int, texts: Sequence[str], origin: dns.name.Name | None =
 
 def parse_rdata(code: int, text: str, origin: dns.name.Name | None = None) -> bytes:
     """Convert one record to wire format. Names must be absolute unless `origin` is given. Raises ValueError."""
+    if origin is None and len(text) <= _MAX_CACHED_LENGTH:
+        return _parse_short_rdata(code, text)
+    return _parse_rdata(code, text, origin)
+
+
+@lru_cache(maxsize=_CACHED_RECORDS)
+def _parse_short_rdata(code: int, text: str) -> bytes:
+    return _parse_rdata(code, text, None)
+
+
+def _parse_rdata(code: int, text: str, origin: dns.name.Name | None) -> bytes:
     if is_too_large((text,)):
         raise ValueError(f"expected {EXPECTED_SIZE}")
     if not _SINGLE_RECORD.fullmatch(text):
@@ -96,6 +111,15 @@ def parse_rdata(code: int, text: str, origin: dns.name.Name | None = None) -> by
 
 def load_rdata(code: int, wire: bytes) -> Any:
     """Return the dnspython record for uncompressed rdata. Raises ValueError if it is malformed."""
+    return _load_short_rdata(code, bytes(wire)) if len(wire) <= _MAX_CACHED_LENGTH else _load_rdata(code, wire)
+
+
+@lru_cache(maxsize=_CACHED_RECORDS)
+def _load_short_rdata(code: int, wire: bytes) -> Any:
+    return _load_rdata(code, wire)  # The records of dnspython are immutable.
+
+
+def _load_rdata(code: int, wire: bytes) -> Any:
     try:
         record = dns.rdata.from_wire(dns.rdataclass.IN, dns.rdatatype.RdataType.make(code), wire, 0, len(wire))
         record.to_text()

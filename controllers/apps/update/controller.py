@@ -46,7 +46,7 @@ PENDING_WAIT_S: Final = 10.0
 GATHER_S: Final = 0.025
 """How long a batch waits for updates that have arrived but are still being authorized."""
 COMPOSITION_WAIT_S: Final = 1.0
-"""How long updates that were answered once stored hold back the next batch."""
+"""How long new undo logs may delay the composition of answered updates, and how long the next one then waits for it."""
 EXPIRY_RETRY_S: Final = 60.0
 WORKERS: Final = 64
 WORKERS_PER_NAMESPACE: Final = 16
@@ -79,6 +79,15 @@ class Update:
             self.result.set_result(result)
 
 
+@dataclass(slots=True)
+class _Answered:
+    """A series of updates that were answered once stored. Times are monotonic."""
+
+    touched: set[RRsetKey] = field(default_factory=set)
+    first_at: float = field(default_factory=time.monotonic)
+    last_at: float = 0.0
+
+
 class UpdateReconciler:
     """The only writer of dynamic RecordSets. Its queue key is a Scope."""
 
@@ -89,6 +98,7 @@ class UpdateReconciler:
         self._arriving: Counter[Scope] = Counter()
         self._stale: set[Scope] = set()
         """Scopes with a write that the cache may not show."""
+        self._answered: dict[Scope, _Answered] = {}
         self._waiters: dict[Scope, asyncio.Event] = {}
         self._expiry_retry_at: dict[Scope, float] = {}
         self._busy: Counter[str] = Counter()
@@ -128,7 +138,7 @@ class UpdateReconciler:
             # A failure to publish rolls back a whole transaction, so it must not contain updates that were answered.
             for _, updates in groupby(batch, key=lambda update: update.waits_until_served):
                 await self._process(scope, list(updates))
-            wait_s = min(await self._expire(scope), await self._keys.report(scope))
+            wait_s = min(await self._expire(scope), await self._keys.report(scope), self._prune_answered(scope))
         except (TimeoutError, RejectedError, ValueError) as error:
             _log.warning(
                 "cannot roll back an update; retrying",
@@ -157,18 +167,45 @@ class UpdateReconciler:
             changes: Changes = {}
             results = {update: self._stage(view, update, changes) for update in batch}
             touched = _touched_by([update for update in batch if results[update] is None])
-            undo = await self._store(view, changes)
+            claims = [*view.claims, *view.find_adopted(changes)]
+            transaction = Transaction(self._context, scope, view.zone.spec.provider, claims, changes)
+            if transaction.needs_undo_log and await self._wait_for_answered(scope):
+                await self._process(scope, batch)  # The zone may have changed meanwhile.
+                return
+            await self._store(scope, transaction, unhurried=not batch[0].waits_until_served)
             if batch[0].waits_until_served:
-                await self._publish(view, touched, undo)
+                await self._publish(view, touched, transaction.before)
         except RejectedError as error:
             await self._retry_or_fail(scope, batch, error)
             return
         for update, result in results.items():
             update.finish(result)
-        if undo and not batch[0].waits_until_served:
-            # The next undo log pauses composition, so an unbroken series of batches would never be published.
-            with suppress(TimeoutError, RejectedError):
-                await self._wait_for_progress(scope, touched, Progress.COMPOSED, COMPOSITION_WAIT_S)
+        if transaction.before and not batch[0].waits_until_served:
+            answered = self._answered.setdefault(scope, _Answered())
+            answered.touched, answered.last_at = touched, time.monotonic()
+
+    async def _wait_for_answered(self, scope: Scope) -> bool:
+        """Let answered updates be composed if they are overdue, and return whether they were.
+
+        An undo log pauses composition, so an unbroken series of them would never be published.
+        """
+        answered = self._answered.get(scope)
+        if answered is None or time.monotonic() - answered.first_at < COMPOSITION_WAIT_S:
+            return False
+        del self._answered[scope]
+        with suppress(TimeoutError, RejectedError):
+            await self._wait_for_progress(scope, answered.touched, Progress.COMPOSED, COMPOSITION_WAIT_S)
+        return True
+
+    def _prune_answered(self, scope: Scope) -> float:
+        """Forget a series of answered updates that has ended, or return the seconds until it does."""
+        if scope not in self._answered:
+            return math.inf
+        remaining_s = self._answered[scope].last_at + COMPOSITION_WAIT_S - time.monotonic()
+        if remaining_s > 0:
+            return remaining_s
+        del self._answered[scope]
+        return math.inf
 
     async def _retry_or_fail(self, scope: Scope, batch: list[Update], error: RejectedError) -> None:
         if isinstance(error, PendingError) and time.monotonic() - batch[0].received_at < PENDING_WAIT_S:
@@ -197,17 +234,14 @@ class UpdateReconciler:
         changes.update(planned)
         return None
 
-    async def _store(self, view: ZoneView, changes: Changes) -> Changes:
-        """Write changes, and return those that undo them. Roll back before raising RejectedError."""
-        scope, provider = view.scope, view.zone.spec.provider
-        transaction = Transaction(self._context, scope, provider, [*view.claims, *view.find_adopted(changes)], changes)
+    async def _store(self, scope: Scope, transaction: Transaction, *, unhurried: bool) -> None:
+        """Check and write a transaction. Roll back before raising RejectedError."""
         try:
             await transaction.check()
-            await self._commit(scope, transaction, transaction.before)
+            await self._commit(scope, transaction, transaction.before, unhurried=unhurried)
         except _DENIALS as error:
             await self._recover(scope)
             raise RejectedError(error.message) from error
-        return transaction.before
 
     async def _publish(self, view: ZoneView, touched: Collection[RRsetKey], undo: Changes) -> None:
         """Wait until the `touched` RRsets are published. Apply `undo` before raising RejectedError."""
@@ -234,9 +268,9 @@ class UpdateReconciler:
     ) -> None:
         await self._wait(scope, lambda: find_progress(ZoneView(self._context, scope), touched) >= goal, timeout_s)
 
-    async def _commit(self, scope: Scope, transaction: Transaction, undo: Changes) -> None:
+    async def _commit(self, scope: Scope, transaction: Transaction, undo: Changes, *, unhurried: bool = False) -> None:
         self._stale.add(scope)
-        await transaction.commit(undo)
+        await transaction.commit(undo, unhurried=unhurried)
         await self._wait(scope, transaction.is_cached)
         self._stale.discard(scope)
 

@@ -180,16 +180,28 @@ class Request:
             options = [dns.edns.EDEOption(dns.edns.EDECode.OTHER, str(error)[:250])] if error and self._key else []
             renderer.add_edns(0, error.rcode >> 4 << 24 if error else 0, UDP_PAYLOAD_BYTES, options)
         renderer.write_header()
-        if self.tsig is not None and (self._key or (error and error.tsig_error)):
-            now_s = int(time.time())
-            tsig = self.tsig.replace(mac=b"", error=error.tsig_error if error else 0, other=b"")
-            if tsig.error == Rcode.BADTIME:  # RFC 8945 section 5.2.3
-                tsig, now_s = tsig.replace(other=now_s.to_bytes(6, "big")), tsig.time_signed
-            if self._key is not None:
-                tsig, self._mac_context = dns.tsig.sign(
-                    renderer.get_wire(), self._key, tsig, now_s, self.tsig.mac, self._mac_context, multi=True
-                )
-            renderer.compress.clear()
-            renderer.add_rrset(dns.renderer.ADDITIONAL, dns.rrset.from_rdata(self.key_name, 0, tsig))
-            renderer.write_header()
-        return bytes(renderer.get_wire())
+        message = bytes(renderer.get_wire())
+        tsig_error = error.tsig_error if error else 0
+        if self.tsig is None or not (self._key or tsig_error):
+            return message
+        return self._add_tsig(message, tsig_error, renderer.max_size)
+
+    def _add_tsig(self, message: bytes, error: int, max_bytes: int) -> bytes:
+        """Append a TSIG record, which has a MAC only if the request was authentic (RFC 8945 section 5.3)."""
+        tsig, signed_at, other = self.tsig, int(time.time()), b""
+        if error == Rcode.BADTIME:  # RFC 8945 section 5.2.3
+            signed_at, other = tsig.time_signed, signed_at.to_bytes(6, "big")
+        if error or tsig.error or tsig.other:  # Copying is slow, and otherwise signing sets every field that differs.
+            tsig = tsig.replace(error=error, other=other)
+        if self._key is None:
+            tsig = tsig.replace(mac=b"")
+        else:
+            tsig, self._mac_context = dns.tsig.sign(
+                message, self._key, tsig, signed_at, self.tsig.mac, self._mac_context, multi=True
+            )
+        rdata: bytes = tsig.to_wire()
+        record = (self.key_name.to_wire() or b"") + _RECORD_HEADER.pack(RdataType.TSIG, RdataClass.ANY, 0, len(rdata))
+        if len(message) + len(record) + len(rdata) > max_bytes:
+            raise dns.exception.TooBig
+        additional_count = int.from_bytes(message[10:12], "big") + 1
+        return message[:10] + additional_count.to_bytes(2, "big") + message[12:] + record + rdata

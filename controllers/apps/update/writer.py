@@ -7,7 +7,7 @@ publishes none of the changes. A log that is found later belongs to a failed upd
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from itertools import count
@@ -26,6 +26,7 @@ from controllers.api.update_key import (
     DYNAMIC_LABEL,
     KEY_ANNOTATION,
     UNDO_ANNOTATION,
+    UNHURRIED_ANNOTATION,
     VALUES_ANNOTATION,
 )
 from controllers.apps.update.message import RejectedError
@@ -37,7 +38,7 @@ from kube.timestamp import format_time, utc_now
 from zonemodel.records import RecordType, decode_rrset, decode_spelling, present_body_fields
 from zonemodel.records.rdata import canonical_rdata
 
-_CONCURRENCY: Final = 8
+_CONCURRENCY: Final = 24
 _UNDO_LOG: Final = TypeAdapter(
     list[tuple[str, int, int, str, list[tuple[bytes, str, int]]]],
     config=ConfigDict(ser_json_bytes="base64", val_json_bytes="base64"),
@@ -76,6 +77,11 @@ class Transaction:
         self._adopted = {claim.key: claim for claim in self._live.values() if not dynamic_scopes(claim)}
         self._versions: dict[ObjectKey, int] = {}
 
+    @property
+    def needs_undo_log(self) -> bool:
+        """Whether there are several writes. A single one is atomic."""
+        return len(self._changes) > 1
+
     async def check(self) -> None:
         """Raise RejectedError or KubeError if the core controller or admission would reject a part of the change."""
         for claim in self._adopted.values():
@@ -101,24 +107,29 @@ class Transaction:
             if obstacle := find_adoption_obstacle(stored):
                 raise RejectedError(f"{claim.spec.name} {claim.spec.type} cannot be adopted, because {obstacle}.")
 
-    async def commit(self, undo: Changes, holder: ObjectMeta | None = None) -> None:
-        """Write the changes. `holder` is the RecordSet that already has the undo log, if any. Raises KubeError."""
+    async def commit(self, undo: Changes, holder: ObjectMeta | None = None, *, unhurried: bool = False) -> None:
+        """Write the changes. `holder` is the RecordSet that already has the undo log, if any. Raises KubeError.
+
+        Set `unhurried` if nobody waits for the changes to be published.
+        """
         upserts = list(self._upserts)
-        if holder is None and len(self._changes) > 1:
+        if holder is None and self.needs_undo_log:
             entries: Any = [(*key, old.ttl, old.writer, list(old.values.values())) for key, old in undo.items()]
-            log = _UNDO_LOG.dump_json(entries).decode()
+            marks = {UNDO_ANNOTATION: _UNDO_LOG.dump_json(entries).decode()}
+            if unhurried:
+                marks[UNHURRIED_ANNOTATION] = "true"
             if upserts:
-                self._upserts[upserts[0]]["metadata"]["annotations"][UNDO_ANNOTATION] = log
+                self._upserts[upserts[0]]["metadata"]["annotations"].update(marks)
                 holder = await self._write(upserts.pop(0))
             else:
                 holder = self._live[self._deletions[0]].meta
-                await self._annotate(holder, {UNDO_ANNOTATION: log})
+                await self._annotate(holder, marks)
         # Without a finalizer, the holder takes the log with it, so it is deleted last.
         last = [key for key in self._deletions if holder and self._live[key].key == holder.key]
         for keys in (upserts, [key for key in self._deletions if key not in last], last):
             await self._write_all(keys)
         if holder is not None:
-            await self._annotate(holder, {UNDO_ANNOTATION: None})
+            await self._annotate(holder, {UNDO_ANNOTATION: None, UNHURRIED_ANNOTATION: None})
 
     def is_cached(self) -> bool:
         """Return whether the informer has received all writes."""
@@ -166,7 +177,9 @@ class Transaction:
         self._versions[meta.key] = int(meta.resource_version)
         return meta
 
-    async def _annotate(self, meta: ObjectMeta, annotations: dict[str, str | None], manager: str | None = None) -> None:
+    async def _annotate(
+        self, meta: ObjectMeta, annotations: Mapping[str, str | None], manager: str | None = None
+    ) -> None:
         patch = {"metadata": self._patch_metadata(meta, annotations)}
         with suppress(NotFound):
             stored = await self._client.patch_merge(
@@ -175,7 +188,7 @@ class Transaction:
             if meta.key in self._versions:
                 self._versions[meta.key] = int(stored["metadata"]["resourceVersion"])
 
-    def _patch_metadata(self, meta: ObjectMeta, annotations: dict[str, str | None]) -> dict[str, Any]:
+    def _patch_metadata(self, meta: ObjectMeta, annotations: Mapping[str, str | None]) -> dict[str, Any]:
         if meta.key not in self._adopted:
             return {"uid": meta.uid, "annotations": annotations}
         annotations = {**annotations, ADOPTED_ANNOTATION: meta.name}

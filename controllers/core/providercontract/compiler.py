@@ -96,8 +96,10 @@ class RuleSet:
 
     def evaluate_toggles(self, values: Bindings) -> Iterator[tuple[str, bool | FieldError]]:
         """Yield each toggle's name with whether it disables the validation, or with its evaluation error."""
+        expressions = {toggle.expression.text: toggle.expression for toggle in self.toggles}  # Many share a condition.
+        results = {text: expression.evaluate(values) for text, expression in expressions.items()}
         for toggle in self.toggles:
-            result = toggle.expression.evaluate(values)
+            result = results[toggle.expression.text]
             if isinstance(result, CelFailure):
                 yield toggle.name, _evaluation_error(self.label, toggle.path, toggle.expression, result)
             else:

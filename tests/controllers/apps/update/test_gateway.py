@@ -24,7 +24,7 @@ from controllers.api.zone_unit import UnitRecordSetStatus, ZoneUnit
 from controllers.apps.update.controller import Update, UpdateReconciler
 from controllers.apps.update.gateway import UpdateGateway
 from controllers.apps.update.keys import Credentials, KeyStore
-from controllers.apps.update.message import RejectedError, Request
+from controllers.apps.update.message import Record, RejectedError, Request
 from controllers.apps.update.plan import Content
 from controllers.apps.update.publication import Progress, find_progress
 from controllers.apps.update.replay import Signature
@@ -112,7 +112,8 @@ class Gateway:
 
     def reconciler(self) -> UpdateReconciler:
         """Return a reconciler without watches."""
-        context = replace(self.context, record_sets=Mock(by_index=self.context.record_sets.by_index))
+        record_sets = self.context.record_sets
+        context = replace(self.context, record_sets=Mock(by_index=record_sets.by_index, get=record_sets.get))
         return UpdateReconciler(
             replace(context, zone_units=Mock(by_index=context.zone_units.by_index)), self.gateway._keys
         )
@@ -395,14 +396,33 @@ async def test_batch_waits_for_arriving_updates_and_separates_those_that_are_ans
 async def test_only_updates_that_wait_until_served_are_published_or_rolled_back(
     gateway: Gateway, respond_when: str, publications: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    publish, wait = AsyncMock(), AsyncMock(side_effect=TimeoutError)
-    monkeypatch.setattr(UpdateReconciler, "_store", AsyncMock(return_value={WWW: Content()}))
+    publish, store = AsyncMock(), AsyncMock()
+    monkeypatch.setattr(UpdateReconciler, "_store", store)
     monkeypatch.setattr(UpdateReconciler, "_publish", publish)
-    monkeypatch.setattr(UpdateReconciler, "_wait_for_progress", wait)
     gateway.use_key("team", respondWhen=respond_when)
     update = Update(gateway.update_key, [], [])
     await gateway.reconciler()._process(Scope.of(update.key), [update])
-    assert (update.result.result(), publish.call_count, wait.call_count) == (None, publications, 1 - publications)
+    assert (update.result.result(), publish.call_count) == (None, publications)
+    assert store.call_args.kwargs == {"unhurried": not publications}
+
+
+@pytest.mark.parametrize(("age_s", "names", "waits"), [(0, "ab", 0), (120, "ab", 1), (120, "a", 0), (120, "", 0)])
+async def test_only_an_undo_log_waits_for_answered_updates_that_are_overdue(
+    gateway: Gateway, age_s: float, names: str, waits: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("controllers.apps.update.controller.COMPOSITION_WAIT_S", 60)
+    monkeypatch.setattr(UpdateReconciler, "_store", store := AsyncMock())
+    monkeypatch.setattr(UpdateReconciler, "_wait_for_progress", wait := AsyncMock(side_effect=TimeoutError))
+    gateway.use_key("team", respondWhen="Stored")
+    reconciler, scope = gateway.reconciler(), Scope.of(gateway.update_key)
+
+    def adding(owners: str) -> Update:
+        return Update(gateway.update_key, [], [Record(each, 1, 1, 60, bytes(4)) for each in owners])
+
+    await reconciler._process(scope, [adding("x")])
+    reconciler._answered[scope].first_at -= age_s
+    await reconciler._process(scope, [update := adding(names)])
+    assert (update.result.result(), wait.call_count, store.call_count) == (None, waits, 2)
 
 
 @pytest.mark.parametrize(
