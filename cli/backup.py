@@ -14,7 +14,7 @@ import orjson
 import typer
 
 from cli.api.connection import CommandError, ContextOption, KubeconfigOption, connect, run_with_client
-from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ENDPOINT_GROUP, ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.api.group import (
     DNSSEC_LABEL,
     DNSSEC_NAMESPACE,

@@ -27,7 +27,7 @@ from cli.backup import (
     read_objects,
 )
 from cli.restore_scope import Scope, find_saved_zone, format_preview, is_generated, select_zone
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import (
     CORE_FINALIZER,
     DNSSEC_LABEL,

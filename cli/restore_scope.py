@@ -12,7 +12,7 @@ from cli.record.changes import format_diff
 from cli.record.store import Record
 from cli.record.values import parse_domain
 from cli.zone.manifests import class_key, zone_ref_key
-from controllers.api.endpoint import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL
 from controllers.api.group import (
     DNSSEC_LABEL,
     HOSTED_ZONES,

@@ -9,7 +9,7 @@ from typing import Any, Final
 from cli.api.installation import installed_name
 from cli.doctor.finding import Finding, failed, ok, skipped, warning
 from cli.flags import read_bool_flag
-from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES
+from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES
 from controllers.api.group import PROVIDERS
 from controllers.apps.registry import SOURCES
 from controllers.rbac import ManagerFeatures, manager_permissions, server_permissions

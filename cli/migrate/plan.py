@@ -19,7 +19,7 @@ from cli.providers import find_registration
 from cli.remote import REMOTE_FLAGS
 from cli.zone.builder import ImportTarget, Manifest, ZoneImportError
 from cli.zone.importer import ZoneImport, import_zone
-from controllers.api.endpoint import ADOPTION_ANNOTATION
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION
 from controllers.api.group import DESCRIPTION
 from controllers.core.pattern import MAX_PATTERN_CHARS
 from controllers.core.webhook.claims import validate_grants

@@ -15,7 +15,6 @@ import typer
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_UNITS, ZONES
 from controllers.api.zone import parse_provider_hint
-from controllers.api.zone_history import CONTENT_FIELDS
 from kube.client import Client
 from kube.errors import Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
@@ -130,6 +129,8 @@ class Reader:
 
 def _partial_record_sets(unit: Manifest) -> Iterator[Manifest]:
     """Yield the RecordSets that other namespaces publish in a ZoneUnit."""
+    from controllers.api.zone_history import CONTENT_FIELDS  # Slow to import, and most users can read all RecordSets.
+
     results = unit.get("status", {}).get("recordSets", ())
     statuses = {(each["recordSetNamespace"], each["recordSetName"]): each for each in results}
     refs = {"zoneRef": unit["spec"]["zone"]["ref"], "provider": unit["spec"]["provider"]}

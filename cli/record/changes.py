@@ -23,12 +23,10 @@ from cli.record.values import InputError, parse_value
 from cli.zone.builder import build_record_set
 from cli.zone.manifests import Manifest, zone_ref_key
 from controllers.api.condition import Reason
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import DELETED_BY_ANNOTATION, RECORD_SETS
 from controllers.api.include import COPY_PREFIX, overrides
 from controllers.api.meta import ProviderRef
-from controllers.api.record_set import parse_record_set
 from controllers.api.routing import ROUTING
-from controllers.api.zone_history import DELETED_BY_ANNOTATION
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
 from kube.objects import ObjectKey, ResourceRef
@@ -415,6 +413,7 @@ async def plan_changes(reader: Reader, changes: Sequence[Change]) -> PlanReport 
     from cli.plan.dry_run import PARSERS, parse_state
     from cli.plan.name_servers import reject_name_server_redirects
     from cli.plan.report import PlanReport
+    from controllers.api.record_set import parse_record_set
     from controllers.core.zoneunit.dry_run import make_plan
 
     checked, now = [await _write(reader.client, each, dry_run=True) for each in changes], format_now()

@@ -16,7 +16,7 @@ from cli.record.reverse import classless_name
 from cli.record.routing import format_health, format_routing
 from cli.record.values import REVERSE_SUFFIXES, InputError, parse_domain, parse_name
 from cli.zone.manifests import Manifest, zone_ref_key
-from controllers.api.endpoint import (
+from controllers.api.endpoint_group import (
     ENDPOINT_GROUP,
     ENDPOINT_MANAGER,
     ENDPOINT_RECORD_SETS,

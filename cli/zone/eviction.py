@@ -13,7 +13,7 @@ from cli.record.changes import wait_for
 from cli.record.store import relative_name
 from cli.record.values import InputError, parse_type
 from cli.zone.manifests import Manifest
-from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.group import ZONE_UNITS, ZONES
 from controllers.api.zone import Eviction
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec

@@ -16,6 +16,10 @@ import dns.name
 from pydantic import BeforeValidator, Field
 
 from controllers.api.condition import Conditions
+from controllers.api.endpoint_group import (
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    ENDPOINT_VERSION,
+)
 from controllers.api.meta import ApiObject, FullRef, ProviderRef, make_parser
 from controllers.api.routing import MAX_CHECKED_VALUES, MAX_ID_CHARS, MAX_MEMBERS, MAX_WEIGHT
 from controllers.api.zone_sources import SourceKind
@@ -25,28 +29,6 @@ from zonemodel.records import MAX_TTL_S, RecordType, decode_rrset
 from zonemodel.records.address import AAAABody, ABody
 from zonemodel.records.cname import CNAMEBody
 from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, parse_rdatas
-
-ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
-ENDPOINT_VERSION: Final = "v1alpha1"
-
-ENDPOINT_RECORD_SETS: Final = ResourceRef(ENDPOINT_GROUP, ENDPOINT_VERSION, "endpointrecordsets", "EndpointRecordSet")
-ENDPOINT_PROVIDER_CAPABILITIES: Final = ResourceRef(
-    ENDPOINT_GROUP, ENDPOINT_VERSION, "endpointprovidercapabilities", "EndpointProviderCapability", namespaced=False
-)
-
-MANAGED_BY_LABEL: Final = "app.kubernetes.io/managed-by"
-ENDPOINT_MANAGER: Final = "dns-api-endpoint"
-"""Field manager of generated RecordSets, and the value of their managed-by label."""
-OWNER_NAMESPACE_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-namespace"
-OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
-HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
-"""RecordSet annotation that names the hostname it was generated for."""
-ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
-"""Zone annotation. If `enabled`, generated RecordSets adopt existing records."""
-RETIREMENT_ANNOTATION: Final = f"{ENDPOINT_GROUP}/retirement"
-"""Annotation on a Zone, source or EndpointRecordSet. If `disabled`, removed addresses get no RecordWithdrawal."""
-OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
-"""EndpointRecordSet annotation with the hostnames that its source skipped and the reasons, as JSON."""
 
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from controllers.api.endpoint import MANAGED_BY_LABEL
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import DNSSEC_LABEL
 
 _TOOLS: Final = {

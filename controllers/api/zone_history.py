@@ -26,8 +26,6 @@ from zonemodel.model import Model, encode_canonical
 from zonemodel.records import BODY_FIELDS
 
 ZONE_HISTORIES: Final = ResourceRef(GROUP, VERSION, "zonehistories", "ZoneHistory")
-DELETED_BY_ANNOTATION: Final = f"{GROUP}/deleted-by"
-"""Set by a client just before it deletes a RecordSet, because a deletion has no field manager."""
 MAX_REVISIONS: Final = 1000
 MAX_STORED_BYTES: Final = 512 * 1024
 MAX_LOG_BYTES: Final = 8 * 1024 * 1024

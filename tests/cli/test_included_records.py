@@ -15,7 +15,7 @@ from cli.zone.deletion import plan_deletion
 from cli.zone.history import RollbackPlan, _Planner
 from cli.zone.import_command import TargetFlags
 from cli.zone.lifecycle import find_zone
-from controllers.api.endpoint import MANAGED_BY_LABEL
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import ZONES
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.core.history.controller import _find_source

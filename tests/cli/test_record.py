@@ -21,7 +21,7 @@ from cli.record.changes import ZoneEditor, apply_changes, wait_for_changes
 from cli.record.command import group_values
 from cli.record.store import Record, find_owner, get_zone, infer_zone, list_records
 from cli.record.values import InputError, parse_domain, parse_value
-from controllers.api.endpoint import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
+from controllers.api.endpoint_group import ENDPOINT_GROUP, ENDPOINT_MANAGER, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
 from controllers.api.group import RECORD_SETS
 from kube.client import Client
 from kube.config import connect

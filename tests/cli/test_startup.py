@@ -62,6 +62,11 @@ def test_everyday_command_skips_slow_work(command: str) -> None:
     assert (state["trusted"], state["ca_file"]) == (0, None)
 
 
+def test_record_list_imports_no_api_types_that_it_does_not_use() -> None:
+    unused = {f"controllers.api.{name}" for name in ("endpoint", "provider", "record_set", "zone_history", "zone_unit")}
+    assert unused.intersection(start("record", "list")["modules"]) == set()
+
+
 def test_api_client_still_sees_the_users_trust_store() -> None:
     assert start("get", SSL_CERT_FILE="/etc/company-ca.pem")["ca_file"] == "/etc/company-ca.pem"
 

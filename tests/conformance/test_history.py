@@ -12,7 +12,7 @@ import pytest
 
 from cli.api.connection import CommandError
 from cli.zone.history import History, RollbackPlan, apply_rollback, format_content, plan_rollback, read_history
-from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import RECORD_SETS
 from controllers.api.zone_history import (
     MAX_STORED_BYTES,

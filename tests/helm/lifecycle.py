@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 import yaml
 
-from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key

@@ -15,13 +15,11 @@ import dns.rdata
 import dns.rdataclass
 import dns.rdatatype
 import dns.tokenizer
-from dns.rdtypes.IN.HTTPS import HTTPS
-from dns.rdtypes.IN.SVCB import SVCB
 
 FieldParser = Callable[[dns.tokenizer.Tokenizer, "dns.name.Name | None"], bytes]
 """A parser for one RDATA field. The second argument is the origin for relative names."""
 
-_SERVICE_BINDINGS: Final = {64: SVCB, 65: HTTPS}
+_SERVICE_BINDINGS: Final = (dns.rdatatype.SVCB, dns.rdatatype.HTTPS)
 _URI: Final = 256
 _PRIORITY_BYTES: Final = 2
 _MAX_GROUP_DIGITS: Final = 4
@@ -75,7 +73,7 @@ def _parse_alias_mode(rdtype: int, tokens: dns.tokenizer.Tokenizer, origin: dns.
         _parse_as_service_mode(rdtype, data)
     elif first.is_identifier() and not first.value.strip("0"):
         tokens.unget(dns.tokenizer.Token(first.ttype, "1"))
-        rdata_class = _SERVICE_BINDINGS[rdtype]
+        rdata_class = dns.rdata.get_rdata_class(dns.rdataclass.IN, dns.rdatatype.RdataType.make(rdtype))  # type: ignore[no-untyped-call]  # dnspython
         try:
             rdata = rdata_class.from_text(
                 dns.rdataclass.IN, dns.rdatatype.RdataType.make(rdtype), tokens, origin, False

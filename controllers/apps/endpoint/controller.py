@@ -16,15 +16,13 @@ from controllers.api.condition import (
     summarize_condition,
 )
 from controllers.api.endpoint import (
-    ADOPTION_ANNOTATION,
-    ENDPOINT_RECORD_SETS,
     RESOLVED,
-    RETIREMENT_ANNOTATION,
     EndpointProviderCapability,
     EndpointReason,
     EndpointRecordSet,
     EndpointRecordSetStatus,
 )
+from controllers.api.endpoint_group import ADOPTION_ANNOTATION, ENDPOINT_RECORD_SETS, RETIREMENT_ANNOTATION
 from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet

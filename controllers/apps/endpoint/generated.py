@@ -6,7 +6,8 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from controllers.api.endpoint import MANAGED_BY_LABEL, EndpointRecordSet
+from controllers.api.endpoint import EndpointRecordSet
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.record_set import RecordSet
 from kube.client import Client
 from kube.errors import NotFound

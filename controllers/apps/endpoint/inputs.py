@@ -8,6 +8,12 @@ from typing import Final
 
 from controllers.api.condition import ConditionType, Reason, find_condition
 from controllers.api.endpoint import (
+    EndpointProviderCapability,
+    EndpointRecordSet,
+    parse_endpoint_provider_capability,
+    parse_endpoint_record_set,
+)
+from controllers.api.endpoint_group import (
     ENDPOINT_MANAGER,
     ENDPOINT_PROVIDER_CAPABILITIES,
     ENDPOINT_RECORD_SETS,
@@ -15,10 +21,6 @@ from controllers.api.endpoint import (
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
-    EndpointProviderCapability,
-    EndpointRecordSet,
-    parse_endpoint_provider_capability,
-    parse_endpoint_record_set,
 )
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.meta import ProviderRef

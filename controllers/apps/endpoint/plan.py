@@ -16,18 +16,11 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
-    ADOPTION_ANNOTATION,
     CONVERSION_KIND,
     DEFAULT_TTL_S,
-    ENDPOINT_MANAGER,
     EXPECTED_RECORDS_SIZE,
-    HOSTNAME_ANNOTATION,
-    MANAGED_BY_LABEL,
     MAX_LABEL_CHARS,
     NO_OPTIONS,
-    OWNER_NAME_LABEL,
-    OWNER_NAMESPACE_LABEL,
-    RETIREMENT_ANNOTATION,
     ConversionInput,
     ConversionZone,
     EndpointReason,
@@ -36,6 +29,15 @@ from controllers.api.endpoint import (
     HostnameSpec,
     PlacementReason,
     are_too_large,
+)
+from controllers.api.endpoint_group import (
+    ADOPTION_ANNOTATION,
+    ENDPOINT_MANAGER,
+    HOSTNAME_ANNOTATION,
+    MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+    RETIREMENT_ANNOTATION,
 )
 from controllers.api.group import CORE_FINALIZER, RECORD_SETS
 from controllers.api.record_set import RecordSet, RecordSetSpec

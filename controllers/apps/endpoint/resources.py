@@ -9,8 +9,6 @@ from typing import Any, Final
 from controllers.api.condition import MAX_MESSAGE_CHARS, ConditionStatus, is_health_condition
 from controllers.api.crd import AGE, STATUS_COLUMNS, KindDefinition, PrinterColumn, condition_column
 from controllers.api.endpoint import (
-    ENDPOINT_PROVIDER_CAPABILITIES,
-    ENDPOINT_RECORD_SETS,
     EXPECTED_RECORDS_SIZE,
     MAX_HOSTNAMES,
     MAX_LABEL_CHARS,
@@ -24,6 +22,7 @@ from controllers.api.endpoint import (
     EndpointRecordSetStatus,
     TargetType,
 )
+from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.api.record_withdrawal import is_canonical_address
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import require_object_name

@@ -14,7 +14,6 @@ from typing import Final
 
 from controllers.api.condition import Condition, ConditionStatus, ConditionType, find_condition
 from controllers.api.endpoint import (
-    MANAGED_BY_LABEL,
     MAX_TARGETS,
     EndpointRecordSet,
     EndpointTarget,
@@ -24,6 +23,7 @@ from controllers.api.endpoint import (
     TargetType,
     merge_options,
 )
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import selector_matches
 from controllers.api.zone import Zone
 from controllers.api.zone_sources import ALL_SOURCES, SourceKind, SourceSelector, ZoneSources

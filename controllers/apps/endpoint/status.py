@@ -23,7 +23,6 @@ from controllers.api.condition import (
     without_health,
 )
 from controllers.api.endpoint import (
-    OMITTED_HOSTNAMES_ANNOTATION,
     RESOLVED,
     UNKNOWN_REASONS,
     EndpointReason,
@@ -37,6 +36,7 @@ from controllers.api.endpoint import (
     PlacementReason,
     TargetType,
 )
+from controllers.api.endpoint_group import OMITTED_HOSTNAMES_ANNOTATION
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone

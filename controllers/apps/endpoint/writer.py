@@ -14,12 +14,12 @@ from typing import Any, Final
 import structlog
 
 from controllers.api.condition import Reason
-from controllers.api.endpoint import (
+from controllers.api.endpoint import EndpointReason
+from controllers.api.endpoint_group import (
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
     RETIREMENT_ANNOTATION,
-    EndpointReason,
 )
 from controllers.api.group import RECORD_SETS
 from controllers.api.meta import ProviderRef

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from controllers.api.condition import ConditionType, Reason, find_condition
-from controllers.api.endpoint import DEFAULT_TTL_S, MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint import DEFAULT_TTL_S
+from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import CORE_FINALIZER, DNSSEC_LABEL, RECORD_SETS
 from controllers.api.include import COPY_PREFIX, INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION, overrides
 from controllers.api.meta import NamespacedRef

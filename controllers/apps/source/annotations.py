@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from controllers.api.endpoint import (
-    ENDPOINT_GROUP,
     MAX_HOSTNAMES,
     MAX_PROPERTIES,
     NO_OPTIONS,
@@ -16,6 +15,7 @@ from controllers.api.endpoint import (
     EndpointReason,
     ProviderProperty,
 )
+from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.apps.shared.hostnames import SkippedHostname, split_list
 from controllers.apps.source.plan import (
     KEEP,

@@ -6,7 +6,8 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from controllers.api.endpoint import ENDPOINT_GROUP, EndpointRouting, EndpointTarget, RoutingSet
+from controllers.api.endpoint import EndpointRouting, EndpointTarget, RoutingSet
+from controllers.api.endpoint_group import ENDPOINT_GROUP
 from controllers.api.routing import (
     MAX_CHECKED_VALUES,
     MAX_ID_CHARS,

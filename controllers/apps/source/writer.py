@@ -9,16 +9,13 @@ from typing import Final, TypeVar
 
 import structlog
 
-from controllers.api.endpoint import (
+from controllers.api.endpoint import MAX_LABEL_CHARS, EndpointRecordSet, EndpointRecordSetSpec, HostnameSpec
+from controllers.api.endpoint_group import (
     ENDPOINT_GROUP,
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
-    MAX_LABEL_CHARS,
     OMITTED_HOSTNAMES_ANNOTATION,
     RETIREMENT_ANNOTATION,
-    EndpointRecordSet,
-    EndpointRecordSetSpec,
-    HostnameSpec,
 )
 from controllers.apps.endpoint.generated import write_generated
 from controllers.apps.endpoint.plan import hashed_name

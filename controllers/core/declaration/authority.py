@@ -21,7 +21,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
-from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.group import MOVE_TO
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from controllers.api.condition import Reason, condition_false
-from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import ZoneUnitSpec

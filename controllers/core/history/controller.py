@@ -17,14 +17,13 @@ from itertools import accumulate
 from operator import xor
 from typing import Any, Final
 
-from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
-from controllers.api.group import API_VERSION, DNSSEC_LABEL, ZONES
+from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.group import API_VERSION, DELETED_BY_ANNOTATION, DNSSEC_LABEL, ZONES
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION
 from controllers.api.zone import Zone
 from controllers.api.zone_history import (
-    DELETED_BY_ANNOTATION,
     MAX_RECENT_BYTES,
     MAX_REVISIONS,
     ZONE_HISTORIES,

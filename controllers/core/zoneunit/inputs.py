@@ -9,7 +9,7 @@ from operator import attrgetter
 from typing import Any, Final
 
 from controllers.api.condition import ConditionResult
-from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.group import NAMESPACES, PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.meta import ProviderRef
 from controllers.api.provider import Provider, parse_provider

@@ -12,7 +12,7 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from controllers.api.condition import ConditionResult, Reason, condition_unknown
-from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
 from controllers.api.zone_unit import UnitRecordSet

@@ -44,8 +44,6 @@ from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import AUTO_TTL, CODECS, is_valid_id, normalize_tag
 from controllers.providers.cloudflare.config import BINDING, GROUP
 from controllers.providers.shared.api import (
-    PLAIN_NAME_RULE,
-    RECORD_DELETION_RULE,
     CreationPolicy,
     DeletionPolicy,
     Payload,
@@ -58,6 +56,7 @@ from controllers.providers.shared.record_style import (
     AliasRequest,
     RecordStyle,
 )
+from controllers.providers.shared.rules import PLAIN_NAME_RULE, RECORD_DELETION_RULE
 from zonemodel.model import Model
 from zonemodel.name import APEX
 from zonemodel.records import CORE_TYPES, RecordType

@@ -49,8 +49,6 @@ from controllers.providers.route53.config import PROVIDER_NAME
 from controllers.providers.route53.identity.resource import ROUTE53_IDENTITIES
 from controllers.providers.route53.routing import HOSTED_ZONE_ID_PATTERN, AliasTarget, PolicyKind, Route53Routing
 from controllers.providers.shared.api import (
-    PLAIN_NAME_RULE,
-    RECORD_DELETION_RULE,
     VERSION,
     CreationPolicy,
     DeletionPolicy,
@@ -67,6 +65,7 @@ from controllers.providers.shared.record_style import (
     UnsupportedAliasError,
     ZoneIdRequiredError,
 )
+from controllers.providers.shared.rules import PLAIN_NAME_RULE, RECORD_DELETION_RULE
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
 from zonemodel.name import is_at_or_below

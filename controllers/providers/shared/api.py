@@ -11,7 +11,6 @@ from pydantic import ConfigDict, Field, ValidationError
 
 from controllers.api.condition import Condition, Conditions, ConditionStatus, find_condition
 from controllers.api.meta import ApiObject, ProviderRef, SpecT
-from controllers.api.provider import ValidationRule
 from controllers.api.zone_class import ZoneClass
 from kube.objects import ObjectKey
 from zonemodel.model import Model
@@ -101,18 +100,6 @@ RecordDeletionPolicy = Annotated[
 RECORD_DELETION_ERROR: Final = (
     "spec.parameters.recordDeletionPolicy: must not be Retain when zoneDeletionPolicy is Delete"
 )
-PLAIN_NAME_RULE: Final = ValidationRule(
-    rule=r"!self.spec.name.contains('\\')",
-    message="spec.name: this provider does not support DNS-SD instance names with spaces or other escaped characters",
-)
-"""For providers whose API spells names in another way than a master file."""
-
-RECORD_DELETION_RULE: Final = ValidationRule(
-    rule="!has(self.spec.parameters) || self.spec.parameters.?recordDeletionPolicy.orValue('') != 'Retain'"
-    " || self.spec.parameters.?zoneDeletionPolicy.orValue('') != 'Delete'",
-    message=RECORD_DELETION_ERROR,
-)
-"""The admission rule for providers that have both deletion policies. Deleting a zone would delete its retained records."""
 
 
 def is_ready(identity: ApiObject[SpecT, IdentityStatusT]) -> bool:

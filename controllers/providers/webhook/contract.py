@@ -32,15 +32,10 @@ from controllers.api.provider import (
     empty_payload_schema,
     payload_schema,
 )
-from controllers.providers.shared.api import (
-    PLAIN_NAME_RULE,
-    ExistingZoneParameters,
-    Payload,
-    RecordAdoption,
-    parse_payload,
-)
+from controllers.providers.shared.api import ExistingZoneParameters, Payload, RecordAdoption, parse_payload
 from controllers.providers.shared.health.contract import with_routing
 from controllers.providers.shared.ownership import OWNERSHIP_RULE, OwnershipParameter
+from controllers.providers.shared.rules import PLAIN_NAME_RULE
 from controllers.providers.webhook.config import BINDING, NAME_PATTERN, WebhookEndpoint
 from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
 

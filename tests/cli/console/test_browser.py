@@ -14,7 +14,7 @@ import pytest
 from axe_playwright_python.base import AXE_SCRIPT
 from playwright.async_api import Page, async_playwright, expect
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from tests.cli.command import Cli, spawn
 from tests.cli.conftest import Up
 from tests.cli.manifest import manifest, record_set, to_yaml, zone_class

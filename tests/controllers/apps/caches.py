@@ -7,13 +7,13 @@ from itertools import count
 from typing import Any, TypeVar
 from unittest.mock import AsyncMock, MagicMock
 
-from controllers.api.endpoint import (
+from controllers.api.endpoint import EndpointRecordSet
+from controllers.api.endpoint_group import (
     ENDPOINT_MANAGER,
     HOSTNAME_ANNOTATION,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
-    EndpointRecordSet,
 )
 from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSet

@@ -12,13 +12,8 @@ from typing import Any
 import pytest
 
 from controllers.api.crd import build_crd
-from controllers.api.endpoint import (
-    CONVERSION_PLURAL,
-    ENDPOINT_PROVIDER_CAPABILITIES,
-    ENDPOINT_RECORD_SETS,
-    EndpointConversion,
-    convert_to_standard_records,
-)
+from controllers.api.endpoint import CONVERSION_PLURAL, EndpointConversion, convert_to_standard_records
+from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.api.group import API_VERSION, CRDS, NAMESPACES, PROVIDERS, RECORD_SETS, SERVICES, ZONES
 from controllers.apps.endpoint.conversion_api import ConversionApi
 from controllers.apps.registry import AppsConfig

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import API_VERSION, RECORD_SETS, ZONE_CLASSES, ZONES
 from tests.controllers.apps.conftest import EXAMPLE_CONVERSION, NAMESPACE, Harness
 from tests.controllers.providers.shared.example_provider import BINDING, PENS

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.errors import BadRequest, Forbidden, KubeError, ResourceNotServed, ServerTimeout, Unauthorized, Unavailable
 from tests.controllers.apps.conftest import NAMESPACE, Fault, Harness

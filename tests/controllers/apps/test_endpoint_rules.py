@@ -9,7 +9,8 @@ from unittest.mock import MagicMock
 import pytest
 
 from controllers.api.condition import STALLED
-from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL, EndpointReason
+from controllers.api.endpoint import EndpointReason
+from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.apps.endpoint import writer
 from controllers.apps.endpoint.controller import EndpointController

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from controllers.api.endpoint import (
+from controllers.api.endpoint import HostnameRecordSet
+from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
     OMITTED_HOSTNAMES_ANNOTATION,
     OWNER_NAME_LABEL,
     OWNER_NAMESPACE_LABEL,
-    HostnameRecordSet,
 )
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.registry import AppsConfig

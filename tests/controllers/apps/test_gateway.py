@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS, HostnameSpec
+from controllers.api.endpoint import HostnameSpec
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, Hostnames
 from controllers.apps.source.gateway_plan import (
     GATEWAYS,

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import DNSSEC_LABEL
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION, overrides
 from controllers.api.record_set import RecordSet

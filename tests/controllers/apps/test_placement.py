@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import MANAGED_BY_LABEL, EndpointOptions, EndpointReason, Origin, merge_options
+from controllers.api.endpoint import EndpointOptions, EndpointReason, Origin, merge_options
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.zone_sources import SourceKind, ZoneSources
 from controllers.apps.endpoint.controller import EndpointController
 from controllers.apps.endpoint.plan import (

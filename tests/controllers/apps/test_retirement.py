@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import (
+from controllers.api.endpoint_group import (
     ENDPOINT_RECORD_SETS,
     MANAGED_BY_LABEL,
     OWNER_NAME_LABEL,

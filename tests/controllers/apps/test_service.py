@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, MANAGED_BY_LABEL, RETIREMENT_ANNOTATION
 from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key

@@ -10,7 +10,8 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS, EndpointOptions, HostnameSpec
+from controllers.api.endpoint import EndpointOptions, HostnameSpec
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import CRDS, RECORD_SETS, SERVICES
 from controllers.apps.registry import AppsConfig
 from controllers.apps.shared.filters import SourceFilter, parse_selector

@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import CONVERSION_KIND, CONVERSION_PLURAL, ENDPOINT_RECORD_SETS
+from controllers.api.endpoint import CONVERSION_KIND, CONVERSION_PLURAL
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.apps.registry import AppsConfig
 from kube.client import Client

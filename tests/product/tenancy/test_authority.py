@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
 from tests.product.claim import ZONE, claim, zone, zone_class
 from tests.product.harness import Harness, Object

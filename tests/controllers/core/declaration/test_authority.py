@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import ENDPOINT_MANAGER, MANAGED_BY_LABEL
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone, ZoneStatus
 from controllers.api.zone_unit import ZoneUnit

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.update_key import DYNAMIC_LABEL, UNDO_ANNOTATION
 from controllers.core.declaration.eviction import EVICTED
 from tests.controllers.core import build

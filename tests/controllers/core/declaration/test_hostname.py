@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from controllers.api.condition import ACCEPTED
-from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.zone import ZoneStatus
 from controllers.core.declaration.hostname import HostnameIndex, guess_endpoint_namespaces
 from controllers.core.declaration.name_servers import name_server_names

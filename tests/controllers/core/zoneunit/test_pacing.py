@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit

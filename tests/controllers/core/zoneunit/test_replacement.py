@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from controllers.api.endpoint import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.record_set import RecordSet
 from controllers.api.replacement import find_replacements
 from controllers.core.zoneunit.compose import Composition, compose

@@ -1,0 +1,29 @@
+"""Resource references, labels and annotation keys of the `endpoint.dns.appthrust.io` group."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from kube.objects import ResourceRef
+
+ENDPOINT_GROUP: Final = "endpoint.dns.appthrust.io"
+ENDPOINT_VERSION: Final = "v1alpha1"
+
+ENDPOINT_RECORD_SETS: Final = ResourceRef(ENDPOINT_GROUP, ENDPOINT_VERSION, "endpointrecordsets", "EndpointRecordSet")
+ENDPOINT_PROVIDER_CAPABILITIES: Final = ResourceRef(
+    ENDPOINT_GROUP, ENDPOINT_VERSION, "endpointprovidercapabilities", "EndpointProviderCapability", namespaced=False
+)
+
+MANAGED_BY_LABEL: Final = "app.kubernetes.io/managed-by"
+ENDPOINT_MANAGER: Final = "dns-api-endpoint"
+"""Field manager of generated RecordSets, and the value of their managed-by label."""
+OWNER_NAMESPACE_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-namespace"
+OWNER_NAME_LABEL: Final = f"{ENDPOINT_GROUP}/endpointrecordset-name"
+HOSTNAME_ANNOTATION: Final = f"{ENDPOINT_GROUP}/hostname"
+"""RecordSet annotation that names the hostname it was generated for."""
+ADOPTION_ANNOTATION: Final = f"{ENDPOINT_GROUP}/route53-recordset-adoption"
+"""Zone annotation. If `enabled`, generated RecordSets adopt existing records."""
+RETIREMENT_ANNOTATION: Final = f"{ENDPOINT_GROUP}/retirement"
+"""Annotation on a Zone, source or EndpointRecordSet. If `disabled`, removed addresses get no RecordWithdrawal."""
+OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
+"""EndpointRecordSet annotation with the hostnames that its source skipped and the reasons, as JSON."""
