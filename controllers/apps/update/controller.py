@@ -81,9 +81,9 @@ class Update:
 
 @dataclass(slots=True)
 class _Answered:
-    """A series of updates that were answered once stored. Times are monotonic."""
+    """A series of updates that were answered once stored, and the RRsets of the first one. Times are monotonic."""
 
-    touched: set[RRsetKey] = field(default_factory=set)
+    touched: Collection[RRsetKey]
     first_at: float = field(default_factory=time.monotonic)
     last_at: float = 0.0
 
@@ -181,13 +181,14 @@ class UpdateReconciler:
         for update, result in results.items():
             update.finish(result)
         if transaction.before and not batch[0].waits_until_served:
-            answered = self._answered.setdefault(scope, _Answered())
-            answered.touched, answered.last_at = touched, time.monotonic()
+            answered = self._answered.setdefault(scope, _Answered(touched))
+            answered.last_at = time.monotonic()
 
     async def _wait_for_answered(self, scope: Scope) -> bool:
         """Let answered updates be composed if they are overdue, and return whether they were.
 
-        An undo log pauses composition, so an unbroken series of them would never be published.
+        An undo log pauses composition, so an unbroken series of them would never be published. Only the oldest
+        update counts. It has normally been composed long ago, whereas the core controller still delays the latest.
         """
         answered = self._answered.get(scope)
         if answered is None or time.monotonic() - answered.first_at < COMPOSITION_WAIT_S:

@@ -420,9 +420,11 @@ async def test_only_an_undo_log_waits_for_answered_updates_that_are_overdue(
         return Update(gateway.update_key, [], [Record(each, 1, 1, 60, bytes(4)) for each in owners])
 
     await reconciler._process(scope, [adding("x")])
+    await reconciler._process(scope, [adding("y")])
     reconciler._answered[scope].first_at -= age_s
     await reconciler._process(scope, [update := adding(names)])
-    assert (update.result.result(), wait.call_count, store.call_count) == (None, waits, 2)
+    assert (update.result.result(), wait.call_count, store.call_count) == (None, waits, 3)
+    assert all(call.args[1] == {("x", 1)} for call in wait.call_args_list)
 
 
 @pytest.mark.parametrize(
