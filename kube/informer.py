@@ -68,6 +68,7 @@ class Indexer(Generic[T]):
         self._entries: dict[ObjectKey, CacheEntry[T]] = {}
         self._index_functions: dict[str, IndexFunction[T]] = {}
         self._indexes: dict[str, dict[Hashable, dict[ObjectKey, T]]] = {}
+        self._latest_values: dict[str, tuple[Hashable, ...]] = {}
 
     def add_index(self, name: str, function: IndexFunction[T]) -> None:
         """Add an index. Raises ValueError if the name is in use or the store is not empty."""
@@ -102,13 +103,21 @@ class Indexer(Generic[T]):
 
     def build_entry(self, value: T, version: ObjectVersion) -> CacheEntry[T]:
         """Compute the index values up front, so that a failing index function cannot corrupt the store."""
-        indexed = tuple(tuple(dict.fromkeys(function(value))) for function in self._index_functions.values())
-        return CacheEntry(value, version, indexed)
+        indexed = []
+        for name, function in self._index_functions.items():
+            values = tuple(dict.fromkeys(function(value)))
+            # Consecutive objects often have the same values, such as their zone. Sharing them saves memory.
+            if values != self._latest_values.get(name):
+                self._latest_values[name] = values
+            indexed.append(self._latest_values[name])
+        return CacheEntry(value, version, tuple(indexed))
 
     def put(self, key: ObjectKey, entry: CacheEntry[T]) -> Change[T]:
         old = self._entries.get(key)
         if old is not None and old.index_values != entry.index_values:
             self._unindex(key, old)
+        elif old is not None:  # The indexes keep the old values as their keys, so the new ones would be second copies.
+            entry = CacheEntry(entry.value, entry.version, old.index_values)
         for index, values in zip(self._indexes.values(), entry.index_values, strict=True):
             for value in values:
                 index.setdefault(value, {})[key] = entry.value

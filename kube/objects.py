@@ -63,7 +63,7 @@ class ObjectKey(NamedTuple):
     def parse(cls, obj: Mapping[str, Any]) -> ObjectKey:
         """Return an object's key. Raises ValueError if it has no name."""
         metadata = _require_metadata(obj)
-        return cls(metadata.get("namespace") or "", metadata["name"])
+        return cls(share_text(metadata.get("namespace") or ""), metadata["name"])
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
@@ -137,6 +137,26 @@ def _intern(managers: SpecManagers) -> SpecManagers:
     return managers
 
 
+_MAX_SHARED_FINALIZERS: Final = 2
+
+
+@lru_cache(maxsize=1024)
+def share_text(text: str) -> str:
+    """Return one copy of a short string that many objects have. `sys.intern` would never free it in Python 3.12."""
+    return text
+
+
+def parse_finalizers(metadata: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return an object's finalizers. Objects with the same few finalizers share the tuple."""
+    finalizers = tuple(metadata.get("finalizers") or ())
+    return _share_finalizers(finalizers) if len(finalizers) <= _MAX_SHARED_FINALIZERS else finalizers
+
+
+@lru_cache(maxsize=64)
+def _share_finalizers(finalizers: tuple[str, ...]) -> tuple[str, ...]:
+    return finalizers
+
+
 @dataclass(frozen=True, slots=True)
 class ObjectMeta:
     """The metadata fields that controllers use. Timestamps are RFC 3339 strings."""
@@ -180,15 +200,15 @@ class ObjectMeta:
             annotations = _select_used_annotations(annotations)
         return cls(
             name=metadata["name"],
-            namespace=get("namespace") or "",
+            namespace=share_text(get("namespace") or ""),
             uid=get("uid") or "",
             resource_version=get("resourceVersion") or "",
             generation=get("generation") or 0,
             labels=get("labels") or _EMPTY_MAP,
             annotations=annotations or _EMPTY_MAP,
-            finalizers=tuple(get("finalizers") or ()),
+            finalizers=parse_finalizers(metadata),
             deletion_timestamp=get("deletionTimestamp"),
-            creation_timestamp=get("creationTimestamp") or "",
+            creation_timestamp=share_text(get("creationTimestamp") or ""),
             owner_uids=_parse_owner_uids(metadata),
             spec_managers=_parse_spec_managers(managed_fields, obj.get("spec") or {}),
             is_applied=_has_apply_manager(managed_fields),

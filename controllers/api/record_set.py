@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Annotated, Any, Final
 
-from pydantic import Field, PrivateAttr, ValidationError
+from pydantic import ConfigDict, Field, PrivateAttr, ValidationError
 
 from controllers.api.condition import Conditions
 from controllers.api.meta import ApiObject, FullRef, NamespacedRef, ProviderRef, make_parser
@@ -55,11 +55,22 @@ class RecordSetSpec(RecordBodies):
         dict[str, Any] | None,
         Field(description="Existing records to adopt from the provider. The Provider defines the schema."),
     ] = None
-    _invalid_fields: tuple[InvalidField, ...] = PrivateAttr(default=())
 
     @property
     def invalid_fields(self) -> tuple[InvalidField, ...]:
         """The values that were dropped during parsing."""
+        return ()
+
+
+class _IncompleteSpec(RecordSetSpec):
+    """A spec with dropped values. It is a separate class because a private attribute costs every instance a dict."""
+
+    model_config = ConfigDict(defer_build=True)
+
+    _invalid_fields: tuple[InvalidField, ...] = PrivateAttr(default=())
+
+    @property
+    def invalid_fields(self) -> tuple[InvalidField, ...]:
         return self._invalid_fields
 
 
@@ -85,6 +96,7 @@ class RecordSetStatus(CompactModel):
 
 RecordSet = ApiObject[RecordSetSpec, RecordSetStatus]
 _parse_strict = make_parser(RecordSetSpec, RecordSetStatus)
+_parse_incomplete = make_parser(_IncompleteSpec, RecordSetStatus)
 MAX_ERRORS_PER_FIELD: Final = 50
 """Limit on the errors kept per field, because a condition message cannot list thousands."""
 _LENIENT_FIELDS: Final = frozenset({"ttl", *BODY_FIELDS})
@@ -107,9 +119,11 @@ def parse_record_set(obj: Mapping[str, Any]) -> RecordSet:
         if not all(field_error.field in _LENIENT_FIELDS and field_error.field in spec for field_error in errors):
             raise
         dropped = {field_error.field for field_error in errors}
-        record_set = _parse_strict({**obj, "spec": {name: item for name, item in spec.items() if name not in dropped}})
+        record_set = _parse_incomplete(
+            {**obj, "spec": {name: item for name, item in spec.items() if name not in dropped}}
+        )
         record_set.spec._invalid_fields = tuple(_select_reported(errors))
-        return record_set
+        return ApiObject(record_set.meta, record_set.spec, record_set.status)
 
 
 def _select_reported(errors: Sequence[InvalidField]) -> Iterator[InvalidField]:

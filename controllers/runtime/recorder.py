@@ -97,14 +97,15 @@ class _KeyedRateLimit:
     def __init__(self, rate_per_s: float, burst: int) -> None:
         self._rate_per_s = rate_per_s
         self._burst = burst
-        self._buckets: OrderedDict[Hashable, TokenBucket] = OrderedDict()
+        self._buckets: OrderedDict[int, TokenBucket] = OrderedDict()
 
     def try_acquire(self, key: Hashable) -> bool:
         now = asyncio.get_running_loop().time()
-        bucket = self._buckets.get(key)
+        digest = hash(key)  # The keys would take more memory than their buckets. A collision only shares a limit.
+        bucket = self._buckets.get(digest)
         if bucket is None:
-            bucket = self._buckets[key] = TokenBucket(self._rate_per_s, self._burst, now)
-        self._buckets.move_to_end(key)
+            bucket = self._buckets[digest] = TokenBucket(self._rate_per_s, self._burst, now)
+        self._buckets.move_to_end(digest)
         if len(self._buckets) > _CACHE_SIZE:
             self._buckets.popitem(last=False)
         return bucket.try_acquire(now)

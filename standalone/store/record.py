@@ -9,6 +9,8 @@ from typing import Any, NamedTuple
 
 import orjson
 
+from kube.objects import parse_finalizers, share_text
+
 _NO_LABELS: Mapping[str, str] = {}
 
 
@@ -75,10 +77,10 @@ def build_record(key: Key, version: int, obj: Mapping[str, Any], body: bytes) ->
         version=version,
         body=body,
         uid=metadata.get("uid", ""),
-        api_version=obj.get("apiVersion", ""),
+        api_version=share_text(obj.get("apiVersion", "")),
         labels=metadata.get("labels") or _NO_LABELS,
         owner_uids=tuple(owner["uid"] for owner in owners),
-        finalizers=tuple(metadata.get("finalizers") or ()),
+        finalizers=parse_finalizers(metadata),
         terminating="deletionTimestamp" in metadata,
     )
 

@@ -42,6 +42,10 @@ class Converted:
     payloads: Mapping[str, Any]
 
 
+_NO_PAYLOADS: Final = Converted({})
+"""The result for most RecordSets. They share it, because the core controller caches the result of each."""
+
+
 @dataclass(frozen=True, slots=True)
 class ConversionFailed:
     """A permanent failure. The message is shown after "the conversion failed: "."""
@@ -131,7 +135,9 @@ def plan_conversion(
 ) -> Converted | ConversionFailed | ConversionWebhook:
     """Convert valid payloads from `served` to `storage`, or return the webhook that must convert them."""
     present = {name: payloads[name] for name in target.payloads if payloads.get(name) is not None}
-    if served.version.name == storage.version.name or not present:
+    if not present:
+        return _NO_PAYLOADS
+    if served.version.name == storage.version.name:
         return Converted(present)
     if (expression := served.conversion(target)) is not None:
         result = expression.convert(present)
