@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from functools import cached_property
-from typing import Annotated, Any, Generic, TypeVar
+from functools import cached_property, lru_cache
+from typing import Annotated, Any, Final, Generic, TypeVar
 
 from pydantic import Field
 
@@ -56,6 +56,10 @@ class ProviderRef(Model):
     version: Annotated[str, Field(description="Served version of the Provider, such as v1alpha1.")]
 
 
+_shared_key: Final = lru_cache(maxsize=128)(ObjectKey)
+"""Indexes keep the key of its Zone for every RecordSet."""
+
+
 class NamespacedRef(Model):
     """A reference to an object, with an optional namespace."""
 
@@ -66,7 +70,7 @@ class NamespacedRef(Model):
 
     def resolve_key(self, namespace: str) -> ObjectKey:
         """Return the key of the referenced object, with `namespace` as the default namespace."""
-        return ObjectKey(self.namespace or namespace, self.name)
+        return _shared_key(self.namespace or namespace, self.name)
 
 
 class FullRef(Model):

@@ -172,7 +172,8 @@ def _find_doubtful_items(node: SchemaNode, item_node: SchemaNode, value: list[An
     stored = old if node.list_type is ListType.MAP and type(old) is list else ()
     doubtful = []
     for index, item in enumerate(value):
-        is_ratcheted = index < len(stored) and item is stored[index] and map_key(node, item) is not None
+        is_unchanged = index < len(stored) and json_equal(item, stored[index])
+        is_ratcheted = is_unchanged and map_key(node, item) is not None
         if not is_ratcheted and not is_plainly_valid(item_node, item):
             doubtful.append(index)
     return doubtful

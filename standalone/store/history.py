@@ -18,7 +18,7 @@ class StoreLimits:
     object_bytes: int = 1_572_864
     """Matches etcd's default request limit (1.5 MiB), so that objects also fit in a real cluster."""
     history_events: int = 20_000
-    history_bytes: int = 8 * 1024 * 1024
+    history_bytes: int = 6 * 1024 * 1024
     """The oldest events are evicted when either history limit is exceeded."""
     compact_every_events: int = 2_000
     compact_every_bytes: int = 8 * 1024 * 1024

@@ -86,3 +86,11 @@ def test_failing_index_function_leaves_the_store_unchanged() -> None:
     with pytest.raises(TypeError):
         indexer.build_entry(("x", "not a number"), ObjectVersion("", "2"))  # type: ignore[arg-type]  # Deliberately invalid.
     check(indexer, {key("a"): ("x", 1)})
+
+
+def test_index_returns_the_latest_version_of_an_object_whose_index_value_is_unchanged() -> None:
+    store: Indexer[str] = Indexer()
+    store.add_index("initial", lambda text: (text[0],))
+    for version, text in enumerate(("apple", "apricot")):
+        store.put(ObjectKey("team", "fruit"), store.build_entry(text, ObjectVersion("uid", str(version))))
+    assert store.by_index("initial", "a") == ["apricot"]

@@ -211,7 +211,8 @@ class ZoneSigner:
     def _count_changes(self, entries: SnapshotEntries) -> int:
         """Return the number of changed record sets and of their variants."""
         changed = changed_keys(self._unsigned, entries)
-        return len(changed) + sum(len(entries[key].record.variants or ()) for key in changed if key in entries)
+        weighted = [entries[key] for key in changed if key in entries and entries[key].has_variants]
+        return len(changed) + sum(len(entry.record.variants or ()) for entry in weighted)
 
     def update(self, entries: SnapshotEntries, now_s: int) -> SnapshotEntries:
         """Return `entries` plus a WireEntry for each generated record set, except the SOA's signatures."""
@@ -242,8 +243,9 @@ class ZoneSigner:
             if entry is None:  # It may have overridden the address of a name server.
                 self._set_rrset(name, rdtype, self._header_records.get((name, rdtype)))
             else:
-                self._set_rrset(name, rdtype, Records(entry.record.ttl, encode_bodies(entry.record)))
-                if entry.record.variants:  # They can change while the RRset stays the same.
+                record = entry.record
+                self._set_rrset(name, rdtype, Records(record.ttl, encode_bodies(record)))
+                if entry.has_variants:  # They can change while the RRset stays the same.
                     self._changed_types.setdefault(name, set())
         self._unsigned = entries
 
@@ -310,7 +312,7 @@ class ZoneSigner:
         self._emit(name, RRSIG, Records(0, rdatas) if rdatas else None)
         for record_type in ROUTED_TYPES:
             entry = self._unsigned.get(RecordKey(name, record_type))
-            if entry is not None and entry.record.variants:
+            if entry is not None and entry.has_variants:
                 self._changed_entries[entry.key] = self._sign_variants(fqdn, entry.record, rdatas)
 
     def _sign_variants(self, fqdn: str, record: HostedRecordSet, signatures: Rdatas) -> SnapshotEntry:

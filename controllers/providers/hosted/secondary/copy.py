@@ -234,8 +234,9 @@ class _Content:
 
 
 def _load_set(entry: SnapshotEntry) -> _PendingSet:
-    pending = _PendingSet(entry.record.ttl)
-    for wire in map(b64decode, entry.record.wire or ()):
+    record = entry.record
+    pending = _PendingSet(record.ttl)
+    for wire in map(b64decode, record.wire or ()):
         pending.rdatas[dns.rdata.from_wire("IN", entry.key.type.value, wire, 0, len(wire)).to_digestable()] = wire
     return pending
 

@@ -282,7 +282,7 @@ def reject_dangling_replacements(
 
 def _published_records(published: SnapshotEntries, restrictions: Restrictions) -> Iterator[PublishedRecord]:
     for key, entry in published.items():
-        cname = entry.record.cname
+        cname = entry.record.cname if key.type == RecordType.CNAME else None
         yield PublishedRecord(key.name, key.type, cname.target if cname else None)
     for name in restrictions.name_servers:
         yield PublishedRecord(name, RecordType.A, None)

@@ -33,18 +33,20 @@ class RecordKey(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SnapshotEntry:
-    """A record set and its canonical JSON, which determines equality."""
+    """A record set as canonical JSON, which determines equality."""
 
-    record: HostedRecordSet = field(compare=False)
+    key: RecordKey = field(compare=False)
+    has_variants: bool = field(compare=False)
     json: bytes
 
     @classmethod
     def from_record(cls, record: HostedRecordSet) -> SnapshotEntry:
-        return cls(record, encode_canonical(record.dump()))
+        return cls(RecordKey(record.name, record.type), bool(record.variants), encode_canonical(record.dump()))
 
     @property
-    def key(self) -> RecordKey:
-        return RecordKey(self.record.name, self.record.type)
+    def record(self) -> HostedRecordSet:
+        """The record set. It is parsed on each use, because it takes several times the memory of its JSON."""
+        return HostedRecordSet.model_validate_json(self.json)
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +89,7 @@ _NO_NAMES: Final[frozenset[str]] = frozenset()
 
 def weighted_name(item: DesiredRecordSet) -> str | None:
     """Return the name of an item that is published with weights."""
-    return item.source.name if item.entry is not None and item.entry.record.variants else None
+    return item.source.name if item.entry is not None and item.entry.has_variants else None
 
 
 def stored_bytes(json: bytes) -> int:
@@ -128,7 +130,7 @@ def build_desired(source: UnitRecordSet, domain: Fqdn) -> DesiredRecordSet:
         return invalid(str(error))
     if (size_bytes := stored_bytes(entry.json)) > MAX_ENTRY_BYTES:
         return invalid(f"{body_key}: must fit in {MAX_ENTRY_BYTES} bytes of JSON, got {size_bytes}")
-    return DesiredRecordSet(source, source.key, record_key, entry)
+    return DesiredRecordSet(source, source.key, entry.key, entry)
 
 
 def _with_weights(record: HostedRecordSet, source: UnitRecordSet) -> HostedRecordSet:

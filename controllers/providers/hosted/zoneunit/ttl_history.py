@@ -90,8 +90,9 @@ def _addresses_of(entries: Iterable[SnapshotEntry]) -> Iterator[tuple[str, int]]
     """Yield each address that the entries lead to, with its TTL in seconds."""
     for entry in entries:
         if entry.key.type in RESOLVING_TYPES:
-            addresses = record_addresses(entry.record) or (ANY_ADDRESS,)  # A CNAME can lead to any address.
-            yield from ((address, entry.record.ttl) for address in addresses)
+            record = entry.record
+            addresses = record_addresses(record) or (ANY_ADDRESS,)  # A CNAME can lead to any address.
+            yield from ((address, record.ttl) for address in addresses)
 
 
 def _changed_glue(old: HostedZoneSpec, new: ZoneHeader) -> Iterator[tuple[str, int]]:
