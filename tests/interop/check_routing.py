@@ -152,7 +152,8 @@ class TestInNamespace:
         nginx.start(BLUE)
         expect(BLUE)
 
-    async def test_weights_during_a_key_rollover(self, network: Network) -> None:
+    @pytest.mark.parametrize("role", ["ZSK", "KSK"])
+    async def test_weights_during_a_key_rollover(self, network: Network, role: str) -> None:
         members = [{"id": "blue", "value": BLUE, "weight": 80}, {"id": "green", "value": GREEN, "weight": 20}]
         await network.harness.apply(routed(claim("*.split", "A", BLUE, GREEN).manifest(), weighted=members))
         await network.create_zones()
@@ -160,8 +161,8 @@ class TestInNamespace:
         assert measure_share() == pytest.approx(80, abs=3)
         assert lookup(SECONDARY, "x.split") == {BLUE, GREEN}
 
-        await network.cli("dnssec", "rollover", DOMAIN, "--key", "ZSK")
-        rollover = asyncio.create_task(network.until_secure(statuses[:1], "ZSK"))
+        await network.cli("dnssec", "rollover", DOMAIN, "--key", role)
+        rollover = asyncio.create_task(network.until_secure(statuses[:1], role))
         shares: list[float] = []
         while not rollover.done():
             shares.append(await asyncio.to_thread(measure_share))
