@@ -248,7 +248,7 @@ def _content_differs(old: UnitRecordSet, new: UnitRecordSet) -> bool:
 
 
 QUIET_PERIOD_S: Final = 0.5
-MAX_SHARED_WAIT_S: Final = 3.0
+MAX_SHARED_WAIT_S: Final = 1.0
 MAX_WINDOW_S: Final = 10.0
 
 
@@ -279,7 +279,9 @@ class BatchWindow:
         windows = self._windows[zone] = {}
         for namespace, group in _by_namespace(changes).items():
             window = previous.get(namespace, _OpenWindow(group, now, now))
-            windows[namespace] = window if window.changes == group else _OpenWindow(group, window.opened_at, now)
+            # A closed batch shrinks while it is written in several reconciles. That must not open it again.
+            has_new_changes = not group <= window.changes
+            windows[namespace] = _OpenWindow(group, window.opened_at, now if has_new_changes else window.changed_at)
         quiet_at = max(window.changed_at for window in windows.values()) + QUIET_PERIOD_S
         remaining = {}
         for namespace, window in windows.items():

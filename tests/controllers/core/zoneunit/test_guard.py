@@ -555,6 +555,16 @@ def test_busy_tenant_cannot_keep_the_batch_of_another_open() -> None:
     assert open_batches(3) == {"busy"}
 
 
+def test_batch_stays_closed_while_it_is_written_in_steps() -> None:
+    now = 0.0
+    window = BatchWindow(lambda: now)
+    changes = [GuardedChange(ObjectKey("busy", name), GuardedAction.CHANGE, "", 1) for name in "abc"]
+    assert window.remaining_s(ZONE, frozenset(changes[:2]))
+    now = MAX_SHARED_WAIT_S
+    assert not window.remaining_s(ZONE, frozenset(changes[1:2]))
+    assert window.remaining_s(ZONE, frozenset(changes[1:]))
+
+
 PROTECTED = zone_class(deletionProtection=True)
 
 
