@@ -6,6 +6,7 @@ a bucket that outgrows MAX_PAGE_BYTES is stored as several pages. Name servers a
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Final
@@ -115,22 +116,23 @@ def _update_pages(
     return tuple(sorted(pages, key=lambda page: page.bucket))
 
 
-def _split_by_size(entries: tuple[SnapshotEntry, ...]) -> Iterator[tuple[SnapshotEntry, ...]]:
-    """Yield runs of entries that fit in MAX_PAGE_BYTES. A larger entry is alone in its run."""
-    if entries and stored_bytes(b"".join([entry.json for entry in entries])) <= MAX_PAGE_BYTES:
+def _split_by_size(entries: tuple[SnapshotEntry, ...], depth: int = 0) -> Iterator[tuple[SnapshotEntry, ...]]:
+    """Yield groups of entries that fit in MAX_PAGE_BYTES. A larger entry is alone in its group.
+
+    A group is halved by a hash rather than by position, so that a new entry does not shift the others to new pages.
+    """
+    if not entries:
+        return
+    if len(entries) == 1 or stored_bytes(b"".join([entry.json for entry in entries])) <= MAX_PAGE_BYTES:
         yield entries
         return
-    run: list[SnapshotEntry] = []
-    run_bytes = 0
-    for entry in entries:
-        entry_bytes = stored_bytes(entry.json)
-        if run and run_bytes + entry_bytes > MAX_PAGE_BYTES:
-            yield tuple(run)
-            run, run_bytes = [], 0
-        run.append(entry)
-        run_bytes += entry_bytes
-    if run:
-        yield tuple(run)
+    for half in (0, 1):
+        members = tuple(entry for entry in entries if _choose_half(entry.key, depth) == half)
+        yield from _split_by_size(members, depth + 1)
+
+
+def _choose_half(key: RecordKey, depth: int) -> int:
+    return hashlib.sha256(f"{depth} {key.name} {key.type}".encode()).digest()[0] % 2
 
 
 def _build_page(zone: str, bucket: int, entries: tuple[SnapshotEntry, ...]) -> PagePlan:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from dataclasses import replace
 from typing import Any
@@ -91,7 +92,7 @@ def size_in_etcd(page: PagePlan) -> int:
 def test_names_that_share_a_bucket_cannot_overflow_a_page(character: str, per_page: int) -> None:
     items = colliding_texts(12, character)
     layout = layout_of(items)
-    assert [len(page.entries) for page in layout.pages] == [per_page] * (12 // per_page)
+    assert max(len(page.entries) for page in layout.pages) <= per_page
     assert max(map(size_in_etcd, layout.pages)) <= MAX_ENTRY_BYTES
     assert {each.name for each in reassembled(layout).record_sets} == {each["name"] for each in items}
 
@@ -106,8 +107,13 @@ def test_split_bucket_is_updated_like_any_other() -> None:
     before = layout_of(items)
     after = layout_of(items[:-5], before.page_count, before)
     assert after == layout_of(items[:-5], before.page_count)
-    assert after.pages[0] == before.pages[0]
-    assert len(after.pages) == 2
+
+
+def test_new_entry_of_a_split_bucket_replaces_at_most_one_page() -> None:
+    items = colliding_texts(20)
+    layouts = [layout_of(items[-count:], page_count=64) for count in range(10, 21)]
+    for before, after in itertools.pairwise(layouts):
+        assert len({page.name for page in before.pages} - {page.name for page in after.pages}) <= 1
 
 
 def test_unchanged_entries_reuse_the_layout_unless_the_header_changes() -> None:
