@@ -23,11 +23,11 @@ from controllers.core.zoneunit.parts import estimate_size_bytes
 from controllers.core.zoneunit.write_failure import revert_changes
 from kube.objects import ObjectKey
 
-SHARE_BYTES: Final = 128 * 1024
-"""The size of the items that one namespace may change in one reconcile. The last change may exceed it."""
+SHARE_BYTES: Final = 96 * 1024
+"""The size of the items that one namespace may change in one reconcile. A single change may exceed it."""
 MIN_CHANGE_BYTES: Final = 2 * 1024
 """The least that a change counts, because even a small one takes several requests."""
-MAX_DYNAMIC_BYTES: Final = 4 * SHARE_BYTES
+MAX_DYNAMIC_BYTES: Final = 512 * 1024
 """The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
 
 
@@ -99,10 +99,10 @@ def _find_excess(changes: Sequence[UnitRecordSet], dynamic: set[ObjectKey]) -> I
     names: set[str] = set()
     used_bytes = 0
     for item in changes:
-        if used_bytes >= SHARE_BYTES:
+        used_bytes += _cost_bytes(item)
+        if names and used_bytes > SHARE_BYTES:
             break
         names.add(item.name)
-        used_bytes += _cost_bytes(item)
 
     # A dynamic update is atomic (RFC 2136 section 3.7), and nothing shows where one ends and the next begins.
     updates = [item for item in changes if item.key in dynamic]

@@ -31,7 +31,7 @@ from controllers.api.group import (
 from controllers.api.patch import PatchOperation, diff, resource_version_precondition, stop_tracking_fields
 from controllers.api.replacement import Replacement
 from controllers.api.update_key import DYNAMIC_LABEL
-from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, part_name
+from controllers.api.zone_unit import ZoneUnit, ZoneUnitSpec, parse_zone_unit, part_name
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.parts import MergedZoneUnit
@@ -45,27 +45,43 @@ from zonemodel.model import Model
 EXPECTATION_TIMEOUT_S: Final = 10.0
 
 
+@dataclass(frozen=True, slots=True)
+class _Expectation:
+    """A write that replaced resourceVersion `before`. If it changed the spec, it also replaced `generation`."""
+
+    before: str
+    generation: int | None
+    deadline: float
+
+    def is_in(self, cached: ObjectMeta | None) -> bool:
+        if cached is None:
+            return bool(self.before)
+        # The write was conditional on `before`. If the cache had that version, any other one includes the write.
+        # After a retry, the cache may also have earlier ones, which have the same generation.
+        return cached.resource_version != self.before and cached.generation != self.generation
+
+
 class Expectations:
     """ZoneUnit writes that the informer cache does not show yet. A zone is not composed while any are pending."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
-        self._written: dict[ObjectKey, dict[ObjectKey, tuple[str, float]]] = {}
+        self._written: dict[ObjectKey, dict[ObjectKey, _Expectation]] = {}
 
-    def expect_write(self, zone: ObjectKey, unit: ObjectKey, before: str) -> None:
-        """Record a write that replaced resourceVersion `before`, which is empty for a create."""
-        self._written.setdefault(zone, {})[unit] = (before, self._clock() + EXPECTATION_TIMEOUT_S)
+    def expect_write(self, zone: ObjectKey, unit: ObjectKey, before: str, generation: int | None = None) -> None:
+        """Record a write that replaced resourceVersion `before`, which is empty for a create, and perhaps `generation`."""
+        deadline = self._clock() + EXPECTATION_TIMEOUT_S
+        self._written.setdefault(zone, {})[unit] = _Expectation(before, generation, deadline)
 
     def satisfied(self, zone: ObjectKey, units: Iterable[ZoneUnit]) -> bool:
         """Return whether all writes for a zone have reached the cache or timed out."""
         pending = self._written.get(zone)
         if not pending:
             return True
-        cached = {unit.key: unit.meta.resource_version for unit in units}
+        cached = {unit.key: unit.meta for unit in units}
         now = self._clock()
-        for unit, (before, deadline) in list(pending.items()):
-            # The write was conditional on `before`, so any other cached version includes it.
-            if cached.get(unit, "") != before or now >= deadline:
+        for unit, expectation in list(pending.items()):
+            if expectation.is_in(cached.get(unit)) or now >= expectation.deadline:
                 del pending[unit]
         if not pending:
             del self._written[zone]
@@ -233,6 +249,28 @@ class ZoneUnitWriter:
         self._expectations.expect_write(inputs.key, ObjectKey(inputs.key.namespace, name), "")
 
     async def _patch(self, zone: ObjectKey, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool = False) -> None:
+        """Update a part's spec. Raises Conflict if it was composed from an outdated part."""
+        try:
+            await self._send_spec(unit, spec, mark=mark)
+        except Conflict:
+            # A provider writes the status at any time. In a busy zone, starting over could lose that race for ever.
+            latest = await self._read_latest(unit)
+            if not _is_still_valid(spec, unit, latest):
+                raise
+            await self._send_spec(latest, spec, mark=mark)
+            self._expectations.expect_write(zone, unit.key, latest.meta.resource_version, unit.meta.generation)
+        else:
+            self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
+
+    async def _read_latest(self, unit: ZoneUnit) -> ZoneUnit:
+        try:
+            return parse_zone_unit(
+                await self._client.get(ZONE_UNITS, name=unit.meta.name, namespace=unit.meta.namespace)
+            )
+        except NotFound as error:
+            raise _as_conflict(error) from error
+
+    async def _send_spec(self, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool) -> None:
         operations = [resource_version_precondition(unit.meta.resource_version), *stop_tracking_fields(unit.meta)]
         if _needs_finalizer(unit.meta):
             operations.append(
@@ -246,7 +284,6 @@ class ZoneUnitWriter:
             await self._client.patch_json(ZONE_UNITS, operations, name=unit.meta.name, namespace=unit.meta.namespace)
         except NotFound as error:
             raise _as_conflict(error) from error
-        self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
     async def _write(self, writes: _PartWrites, spec: ZoneUnitSpec) -> None:
         """Create or update a part. The first write of a change that spans parts also sets the mark."""
@@ -393,6 +430,18 @@ def _differs(unit: ZoneUnit | None, spec: ZoneUnitSpec) -> bool:
     if unit is None or _needs_finalizer(unit.meta):
         return True
     return unit.spec is not spec and unit.spec != spec
+
+
+def _is_still_valid(spec: ZoneUnitSpec, composed_from: ZoneUnit, latest: ZoneUnit) -> bool:
+    """Return whether `spec` can replace the latest version of a part, although it was composed from an earlier one."""
+    is_same_object = latest.meta.uid == composed_from.meta.uid and not latest.deleting
+    has_same_spec = latest.meta.generation == composed_from.meta.generation and latest.spec == composed_from.spec
+    if not is_same_object or not has_same_spec or spec == latest.spec:
+        return False
+    # A terminating item is dropped because the provider had removed its result. That must still be so.
+    terminating = {item.key for item in latest.spec.record_sets if item.deletion_requested}
+    dropped = terminating.difference(item.key for item in spec.record_sets)
+    return dropped.isdisjoint(result.key for result in latest.status.record_sets)
 
 
 def _object_id(ref: ResourceRef, meta: ObjectMeta) -> _ObjectId:

@@ -639,7 +639,7 @@ async def test_changes_beyond_a_tenants_share_wait_for_the_next_reconcile(harnes
     await harness.create(ZONES, ZONE, {**zone, "allowedRecordSets": [grant]})
     await harness.reconcile_at(0)
     await until(lambda: harness.core.zone_units.get(ZONE) is not None)
-    text = {"values": [f"{number}{'x' * 3900}" for number in range(16)]}
+    text = {"values": [f"{number}{'x' * 3900}" for number in range(7)]}
     spec = {"zoneRef": {"namespace": "default", "name": "zone"}, "provider": PROVIDER, "type": "TXT", "txt": text}
     for name in "abcde":
         await harness.create(RECORD_SETS, ObjectKey("busy", name), {**spec, "name": name, "ttl": 60})
@@ -649,3 +649,31 @@ async def test_changes_beyond_a_tenants_share_wait_for_the_next_reconcile(harnes
     assert [each["metadata"]["name"] for each in claims if each["metadata"].get("finalizers")] == ["a", "b", "c"]
     parts = (await harness.client.list(ZONE_UNITS)).items
     assert sum(len(each["spec"].get("recordSets", ())) for each in parts) == 3
+
+
+async def prepare_stale_part(harness: Harness) -> None:
+    """Create part 0 and a RecordSet that is not in it yet, and stop the caches."""
+    await harness.create_accepted_class("class")
+    await harness.create(ZONES, ZONE, {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER})
+    await harness.reconcile_at(0)
+    await until(lambda: harness.core.zone_units.get(ZONE) is not None)
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    harness.stop_informers()
+
+
+async def test_status_write_of_the_provider_does_not_undo_a_reconcile(harness: Harness) -> None:
+    await prepare_stale_part(harness)
+    status = {"status": {"observedGeneration": 1}}
+    await harness.client.patch_merge(ZONE_UNITS, status, namespace="default", name="zone", subresource="status")
+    await harness.reconcile_at(0)
+    part = await harness.client.get(ZONE_UNITS, namespace="default", name="zone")
+    assert [item["name"] for item in part["spec"]["recordSets"]] == ["www"]
+    # The cache has neither the version that was replaced nor the result, so the zone must not be composed again.
+    assert await harness.reconcile_at(0) == PROVISIONAL_STATUS_DELAY_S
+
+
+async def test_concurrent_change_to_a_spec_is_never_overwritten(harness: Harness) -> None:
+    await prepare_stale_part(harness)
+    await harness.client.patch_merge(ZONE_UNITS, {"spec": {"parts": [1]}}, namespace="default", name="zone")
+    with pytest.raises(Conflict):
+        await harness.reconcile_at(0)

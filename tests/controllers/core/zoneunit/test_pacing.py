@@ -25,7 +25,8 @@ GRANT = {
 }
 SHARED = zone(allowedRecordSets=[GRANT])
 ATOMIC = provider(zoneUnit={"atomicReplacement": True})
-LARGE: dict[str, Any] = {"type": "TXT", "txt": {"values": [f"{number}{'x' * 3900}" for number in range(16)]}}
+LARGE: dict[str, Any] = {"type": "TXT", "txt": {"values": [f"{number}{'x' * 3900}" for number in range(7)]}}
+"""Three of these fit in a share."""
 OTHER = record_set("z-other", "other", namespace="other")
 
 
@@ -62,6 +63,11 @@ def test_burst_of_one_namespace_does_not_delay_another(fields: dict[str, Any], f
     written = keys([*claims[:fitting], OTHER])
     assert changed(paced) == paced.needs_finalizer == paced.record_results.keys() == written
     assert set(paced.postponed) == keys(claims[fitting:])
+
+
+def test_change_that_exceeds_a_share_is_written_alone() -> None:
+    claims = burst(2, type="TXT", txt={"values": [f"{number}{'<' * 3900}" for number in range(7)]})
+    assert changed(pace(given(claims, stored()))) == keys(claims[:1])
 
 
 def test_every_change_is_written_in_the_end() -> None:
@@ -150,5 +156,5 @@ def test_empty_part_stays_while_part_0_lists_it() -> None:
     empty = [unit(main.spec.model_copy(update={"part": part})) for part in range(1, 6)]
     paced = pace(given(burst(5, **LARGE), [main, *empty]))
     assert paced.parts is not None
-    assert 4 in paced.parts[0].parts
+    assert 2 in paced.parts[0].parts
     assert paced.parts.keys() >= set(paced.parts[0].parts)

@@ -16,7 +16,13 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnitSpec
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.parts import MergedZoneUnit
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
-from controllers.core.zoneunit.writer import EXPECTATION_TIMEOUT_S, Expectations, ZoneUnitWriter, _differs
+from controllers.core.zoneunit.writer import (
+    EXPECTATION_TIMEOUT_S,
+    Expectations,
+    ZoneUnitWriter,
+    _differs,
+    _is_still_valid,
+)
 from kube.client import Client, PropagationPolicy
 from kube.errors import Conflict, Forbidden, Invalid, StatusCause, TooLarge
 from kube.objects import ResourceRef
@@ -316,3 +322,19 @@ def test_part_that_has_lost_its_finalizer_is_written_although_its_spec_is_curren
     (stored,) = units(compose(inputs(record_set("www"))), metadata={"finalizers": [CORE_FINALIZER]})
     assert not _differs(stored, stored.spec)
     assert _differs(replace(stored, meta=replace(stored.meta, finalizers=())), stored.spec)
+
+
+@pytest.mark.parametrize(
+    ("metadata", "has_result", "is_valid"),
+    [({}, False, True), ({}, True, False), ({"uid": "other"}, False, False), (deleting(), False, False)],
+    ids=["unchanged", "result is back", "re-created", "terminating"],
+)
+def test_item_is_dropped_after_a_conflict_only_if_it_is_still_deleted(
+    metadata: dict[str, Any], has_result: bool, is_valid: bool
+) -> None:
+    claim = record_set("www", metadata=deleting())
+    [terminating] = units(compose(inputs(claim, units=units(compose(inputs(record_set("www")))))))
+    before = unit(terminating.spec, gone=[claim.key])
+    latest = unit(terminating.spec, gone=[] if has_result else [claim.key], metadata=metadata)
+    emptied = terminating.spec.model_copy(update={"record_sets": ()})
+    assert _is_still_valid(emptied, before, latest) is is_valid
