@@ -261,7 +261,9 @@ def _routing_result_bytes(item: UnitRecordSet) -> int:
 def _stored_bytes(value: object) -> int:
     """Return the size of a value as kube-apiserver encodes it. Go writes five characters as six-byte escapes."""
     encoded = encode_canonical(value)
-    return len(encoded) + sum(encoded.count(character) * (6 - len(character)) for character in _ESCAPED_BY_GO)
+    # Searching for one byte is much faster than counting, and these characters are rare.
+    escaped = (character for character in _ESCAPED_BY_GO if character[0] in encoded)
+    return len(encoded) + sum(encoded.count(character) * (6 - len(character)) for character in escaped)
 
 
 def assign_parts(
@@ -303,6 +305,7 @@ class _Layout:
     parts: dict[int, Sequence[UnitRecordSet]] = field(default_factory=lambda: {0: []})
     changed: set[int] = field(default_factory=set)
     _used_bytes: dict[int, int] = field(default_factory=dict)
+    _item_bytes: dict[ObjectKey, int] = field(default_factory=dict)
 
     def add(self, part: int, item: UnitRecordSet) -> None:
         self.parts[part] = [*self.parts.get(part, ()), item]
@@ -372,4 +375,6 @@ class _Layout:
         return self._used_bytes[part]
 
     def _size_bytes(self, item: UnitRecordSet) -> int:
-        return self.stored.size_bytes(item)
+        if item.key not in self._item_bytes:
+            self._item_bytes[item.key] = self.stored.size_bytes(item)
+        return self._item_bytes[item.key]

@@ -217,8 +217,8 @@ class ZoneUnitWriter:
 
     async def _was_replaced(self, ref: ResourceRef, meta: ObjectMeta) -> bool:
         """Return whether the object was deleted or recreated. A failed JSON Patch `test` has no distinct error code."""
-        listing = await self._client.list(ref, namespace=meta.namespace, field_selector=f"metadata.name={meta.name}")
-        return meta.uid not in {ObjectMeta.parse(item).uid for item in listing.items}
+        stored = await self._read(ref, meta)
+        return stored is None or ObjectMeta.parse(stored).uid != meta.uid
 
     async def _prune_part(self, zone: ObjectKey, unit: ZoneUnit, composition: Composition) -> None:
         """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""
@@ -254,21 +254,19 @@ class ZoneUnitWriter:
             await self._send_spec(unit, spec, mark=mark)
         except Conflict:
             # A provider writes the status at any time. In a busy zone, starting over could lose that race for ever.
-            latest = await self._read_latest(unit)
-            if not _is_still_valid(spec, unit, latest):
+            stored = await self._read(ZONE_UNITS, unit.meta)
+            latest = parse_zone_unit(stored) if stored is not None else None
+            if latest is None or not _is_still_valid(spec, unit, latest):
                 raise
             await self._send_spec(latest, spec, mark=mark)
             self._expectations.expect_write(zone, unit.key, latest.meta.resource_version, unit.meta.generation)
         else:
             self._expectations.expect_write(zone, unit.key, unit.meta.resource_version)
 
-    async def _read_latest(self, unit: ZoneUnit) -> ZoneUnit:
-        try:
-            return parse_zone_unit(
-                await self._client.get(ZONE_UNITS, name=unit.meta.name, namespace=unit.meta.namespace)
-            )
-        except NotFound as error:
-            raise _as_conflict(error) from error
+    async def _read(self, ref: ResourceRef, meta: ObjectMeta) -> dict[str, Any] | None:
+        """Return the object with this name from the API server. It is listed, because the manager may not `get` it."""
+        listing = await self._client.list(ref, namespace=meta.namespace, field_selector=f"metadata.name={meta.name}")
+        return next(iter(listing.items), None)
 
     async def _send_spec(self, unit: ZoneUnit, spec: ZoneUnitSpec, *, mark: bool) -> None:
         operations = [resource_version_precondition(unit.meta.resource_version), *stop_tracking_fields(unit.meta)]

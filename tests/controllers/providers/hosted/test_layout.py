@@ -111,7 +111,7 @@ def test_split_bucket_is_updated_like_any_other() -> None:
 
 def test_new_entry_of_a_split_bucket_replaces_at_most_one_page() -> None:
     items = colliding_texts(20)
-    layouts = [layout_of(items[-count:], page_count=64) for count in range(10, 21)]
+    layouts = [layout_of(items[-count:], 64) for count in range(10, 21)]
     for before, after in itertools.pairwise(layouts):
         assert len({page.name for page in before.pages} - {page.name for page in after.pages}) <= 1
 
