@@ -95,7 +95,8 @@ class CompositionCache:
 
     `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
     lost, the user must confirm the remaining changes again. `is_crd_terminating` is the API server's last answer on
-    whether the RecordSet CRD is being deleted. `postponed` lists the changes that go first in the next reconcile.
+    whether the RecordSet CRD is being deleted. `postponed` lists the changes that exceeded their namespace's share.
+    They go first once the clock reaches `rest_until`.
 
     `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
     compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both.
@@ -107,6 +108,7 @@ class CompositionCache:
     confirmed: frozenset[GuardedChange] = frozenset()
     is_crd_terminating: bool = False
     postponed: tuple[ObjectKey, ...] = ()
+    rest_until: float = 0.0
     stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
     _is_recovered: bool = False
     _cache_key: CacheKey = ()

@@ -63,7 +63,7 @@ from controllers.core.zoneunit.inputs import (
 )
 from controllers.core.zoneunit.move import find_replacement_zone
 from controllers.core.zoneunit.open_updates import UPDATE_DELAY_S, OpenUpdates
-from controllers.core.zoneunit.pacing import postpone_excess
+from controllers.core.zoneunit.pacing import StatusShares, postpone_excess
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
     project_record_set,
@@ -137,8 +137,9 @@ PROVISIONAL_DELAY_PER_CLAIM_S: Final = 0.02
 MAX_PROVISIONAL_STATUS_DELAY_S: Final = 15.0
 CONFLICT_RETRY_S: Final = 0.2
 REJECTED_RETRY_S: Final = 10.0
-POSTPONED_RETRY_S: Final = 1.0
-"""Normally, the event for a written part starts the next reconcile sooner. There is none if every write failed."""
+POSTPONED_RETRY_S: Final = 0.2
+REST_FACTOR: Final = 2
+"""How much longer than a reconcile a backlog then waits. The provider and the history need about that long to follow."""
 MAX_COOLDOWN_S: Final = 2.0
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 REPLACEMENT_POLL_S: Final = 5.0
@@ -205,6 +206,7 @@ class CoreReconciler:
             return Requeue(REJECTED_RETRY_S)
         if not self._expectations.satisfied(key, self._informers.zone_units.by_index(ZONE_INDEX, key)):
             return Requeue(PROVISIONAL_STATUS_DELAY_S)
+        started = self._clock()
         cache = self._caches[key]
         inputs = self._gather(key, cache)
         if await self._warm_cache(inputs, cache):
@@ -220,7 +222,8 @@ class CoreReconciler:
             if (corrected := await read_cascades(self._client, inputs, composition)) is not inputs:
                 inputs, cache.is_crd_terminating = corrected, corrected.is_crd_terminating
                 composition, batch_wait_s = self._compose_batched(inputs, cache)
-            composition = postpone_excess(inputs, composition, cache.postponed)
+            is_resting = started < cache.rest_until
+            composition = postpone_excess(inputs, composition, cache.postponed, is_resting=is_resting)
             cache.postponed = composition.postponed
             finalizer_failures = await self._writer.add_finalizers(inputs, composition)
             composition = apply_finalizer_failures(composition, finalizer_failures)
@@ -228,15 +231,21 @@ class CoreReconciler:
                 composition = apply_write_failures(composition, write_failures)
         finally:
             self._overlaps.writing.discard(key)
-        started = self._clock()
+        written = self._clock()
         removal_failures = await self._writer.remove_finalizers(inputs, composition)
-        self.controller.exclude_from_cooldown(key, self._clock() - started)
         status_wait_s = await self._project(inputs, composition, cache)
+        now = self._clock()
+        if composition.postponed and not is_resting:
+            # The namespace with the backlog rests instead of the whole zone, so that others need not wait.
+            cache.rest_until = now + REST_FACTOR * (now - started)
+            self.controller.exclude_from_cooldown(key, now - started)
+        else:
+            self.controller.exclude_from_cooldown(key, now - written)
         self._prune_cache(inputs, cache)
         return _requeue_at_earliest(
             batch_wait_s,
             status_wait_s,
-            POSTPONED_RETRY_S if composition.postponed else 0.0,
+            max(cache.rest_until - now, POSTPONED_RETRY_S) if composition.postponed else 0.0,
             REPLACEMENT_POLL_S if composition.held or inputs.is_crd_terminating else 0.0,
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
@@ -303,6 +312,7 @@ class CoreReconciler:
         now = self._clock()
         projections = list(self._projections(inputs, composition, cache))
         backlog = Counter(claim.meta.namespace for _, claim, _ in projections)
+        shares = StatusShares(inputs)
         for ref, claim, projected in projections:
             object_id = (ref.kind, claim.key)
             if projected.provisional:
@@ -311,6 +321,11 @@ class CoreReconciler:
                 if remaining_s > 0:
                     delays_s.append(remaining_s)
                     continue
+            # A rejected status is not sent again for a while. It would otherwise use up the share in every reconcile.
+            is_rejected = self._rejections.remaining_s(object_id) is not None
+            if isinstance(claim, RecordSet) and not is_rejected and not shares.try_acquire(claim):
+                delays_s.append(POSTPONED_RETRY_S)
+                continue
             writes.append(self._write_status(ref, claim, projected, inputs))
             written.append(object_id)
         if pending:

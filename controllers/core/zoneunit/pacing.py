@@ -8,7 +8,7 @@ The Zone's own namespace has no limit.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
@@ -22,6 +22,7 @@ from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.parts import estimate_size_bytes
 from controllers.core.zoneunit.write_failure import revert_changes
 from kube.objects import ObjectKey
+from zonemodel.model import encode_canonical
 
 SHARE_BYTES: Final = 96 * 1024
 """The size of the items that one namespace may change in one reconcile. A single change may exceed it."""
@@ -29,12 +30,17 @@ MIN_CHANGE_BYTES: Final = 2 * 1024
 """The least that a change counts, because even a small one takes several requests."""
 MAX_DYNAMIC_BYTES: Final = 512 * 1024
 """The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
+STATUS_SHARE_BYTES: Final = 2 * SHARE_BYTES
+"""The size of the RecordSets whose status may be written. A change usually causes two such writes."""
 
 
-def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Sequence[ObjectKey]) -> Composition:
+def postpone_excess(
+    inputs: ZoneInputs, composition: Composition, waiting: Sequence[ObjectKey], *, is_resting: bool = False
+) -> Composition:
     """Return the composition without the changes that exceed their namespace's share, and list them in `postponed`.
 
     `waiting` is the previous reconcile's list. Those changes go first, so changes that always fail cannot starve them.
+    While `is_resting`, their namespaces get no share at all.
     """
     if not _can_postpone(inputs):
         return composition
@@ -48,7 +54,10 @@ def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Seque
             by_tenant[inputs.tenant_of(claims[key])].append(changes[key])
 
     dynamic = {key for key, claim in claims.items() if DYNAMIC_LABEL in claim.meta.labels}
-    postponed = tuple(key for items in by_tenant.values() for key in _find_excess(items, dynamic))
+    resting = {inputs.tenant_of(claims[key]) for key in waiting if key in claims} if is_resting else set()
+    postponed: list[ObjectKey] = []
+    for tenant, items in by_tenant.items():
+        postponed += [item.key for item in items] if tenant in resting else _find_excess(items, dynamic)
     if not postponed:
         return composition
 
@@ -57,8 +66,26 @@ def postpone_excess(inputs: ZoneInputs, composition: Composition, waiting: Seque
         revert_changes(composition, skipped),
         record_results={key: result for key, result in composition.record_results.items() if key not in skipped},
         needs_finalizer=composition.needs_finalizer - skipped.difference(composition.current.items),
-        postponed=postponed,
+        postponed=tuple(postponed),
     )
+
+
+class StatusShares:
+    """The RecordSet statuses that each tenant has had written in one reconcile."""
+
+    def __init__(self, inputs: ZoneInputs) -> None:
+        self._inputs = inputs
+        self._used_bytes: Counter[str] = Counter()
+
+    def try_acquire(self, claim: RecordSet) -> bool:
+        """Count a status write, or return False if it must wait. The API server processes the whole object for it."""
+        tenant = self._inputs.tenant_of(claim)
+        if tenant == self._inputs.key.namespace:
+            return True
+        if self._used_bytes[tenant] >= STATUS_SHARE_BYTES:
+            return False
+        self._used_bytes[tenant] += max(len(encode_canonical(claim.spec.dump())), MIN_CHANGE_BYTES)
+        return True
 
 
 def _can_postpone(inputs: ZoneInputs) -> bool:

@@ -14,7 +14,13 @@ from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.inputs import ZoneInputs
-from controllers.core.zoneunit.pacing import MAX_DYNAMIC_BYTES, MIN_CHANGE_BYTES, SHARE_BYTES, postpone_excess
+from controllers.core.zoneunit.pacing import (
+    MAX_DYNAMIC_BYTES,
+    MIN_CHANGE_BYTES,
+    SHARE_BYTES,
+    StatusShares,
+    postpone_excess,
+)
 from kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, deleting, inputs, provider, record_set, unit, units, zone
 
@@ -89,6 +95,20 @@ def test_postponed_changes_go_first() -> None:
     second = pace(zone_inputs, first.postponed)
     third = pace(zone_inputs, second.postponed)
     assert [changed(each) for each in (first, second, third)] == [keys(claims[n : n + 3]) for n in (0, 3, 6)]
+
+
+def test_only_a_namespace_with_a_backlog_rests() -> None:
+    zone_inputs = given([*burst(5, **LARGE), OTHER], stored())
+    waiting = pace(zone_inputs).postponed
+    assert changed(postpone_excess(zone_inputs, compose(zone_inputs), waiting, is_resting=True)) == {OTHER.key}
+
+
+@pytest.mark.parametrize(("namespace", "written"), [("busy", 8), ("team", 10)])
+def test_status_writes_of_a_tenant_are_limited(namespace: str, written: int) -> None:
+    claims = burst(10, namespace, **LARGE)
+    shares = StatusShares(given([*claims, OTHER], stored()))
+    assert sum(map(shares.try_acquire, claims)) == written
+    assert shares.try_acquire(OTHER)
 
 
 def test_postponed_deletions_keep_their_finalizers() -> None:
