@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import Final, TypeVar
+from typing import Final, TypeVar, cast
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -237,7 +237,7 @@ class CoreReconciler:
         now = self._clock()
         if composition.postponed and not is_resting:
             # The namespace with the backlog rests instead of the whole zone, so that others need not wait.
-            cache.rest_until = now + REST_FACTOR * (now - started)
+            cache.rest_until = now + min(REST_FACTOR * (now - started), MAX_COOLDOWN_S)
             self.controller.exclude_from_cooldown(key, now - started)
         else:
             self.controller.exclude_from_cooldown(key, now - written)
@@ -323,7 +323,8 @@ class CoreReconciler:
                     continue
             # A rejected status is not sent again for a while. It would otherwise use up the share in every reconcile.
             is_rejected = self._rejections.remaining_s(object_id) is not None
-            if isinstance(claim, RecordSet) and not is_rejected and not shares.try_acquire(claim):
+            needs_share = ref is RECORD_SETS and not is_rejected
+            if needs_share and not shares.try_acquire(cast(RecordSet, claim)):
                 delays_s.append(POSTPONED_RETRY_S)
                 continue
             writes.append(self._write_status(ref, claim, projected, inputs))
