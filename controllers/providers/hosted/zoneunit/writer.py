@@ -15,7 +15,7 @@ from controllers.api.patch import PatchOperation, resource_version_precondition
 from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.zoneunit.layout import PagePlan, SnapshotLayout
 from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject, PageObject, parse_hosted_object
-from controllers.runtime.writes import Patch, send_patch
+from controllers.runtime.writes import Patch, run_concurrently, send_patch
 from kube.client import Client
 from kube.errors import AlreadyExists, Conflict, KubeError, NotFound
 from kube.objects import ObjectKey, ObjectMeta
@@ -84,11 +84,15 @@ class HostedZoneWriter:
             raise Conflict(f"HostedZone {key} has changed")
 
         pages: dict[str, Page] = {}
-        for ref in spec.pages:
+
+        async def fetch_page(name: str) -> None:
             with suppress(NotFound):
-                page = (await self._fetch_spec(ObjectKey(key.namespace, ref.name))).page
+                page = (await self._fetch_spec(ObjectKey(key.namespace, name))).page
                 if page is not None:
-                    pages[ref.name] = page
+                    pages[name] = page
+
+        # After a restart, no change to the zone is published before this is done.
+        await run_concurrently(fetch_page(ref.name) for ref in spec.pages)
         try:
             snapshot = assemble(spec, pages)
         except SnapshotError as error:

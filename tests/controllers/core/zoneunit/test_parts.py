@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from hypothesis import given
@@ -29,11 +30,11 @@ def large(number: int, kilobytes: int) -> UnitRecordSet:
     return build_item(record_set(f"r{number}", f"w{number}", type="TXT", txt={"values": values}))
 
 
-def position(parts: dict[int, list[UnitRecordSet]]) -> dict[ObjectKey, int]:
+def position(parts: Mapping[int, Sequence[UnitRecordSet]]) -> dict[ObjectKey, int]:
     return {item.key: part for part, items in parts.items() for item in items}
 
 
-def stored_in(parts: dict[int, list[UnitRecordSet]]) -> MergedZoneUnit:
+def stored_in(parts: Mapping[int, Sequence[UnitRecordSet]]) -> MergedZoneUnit:
     items = {item.key: item for members in parts.values() for item in members}
     return MergedZoneUnit(items, position(parts), {}, frozenset())
 
