@@ -191,9 +191,16 @@ def changed_withdrawals(
 
 
 def _can_delay(claim: RecordWithdrawal, status: RecordWithdrawalStatus) -> bool:
-    """Return whether the write may be delayed. Unknown can wait, but a stale Ready=True must be cleared at once."""
+    """Return whether the write may be delayed. A stale Ready=True must be cleared at once."""
     ready = find_condition(claim.status.conditions, WithdrawalCondition.READY)
     if ready is not None and ready.status is ConditionStatus.TRUE:
         return False
+    # Every edit to the zone renews the evidence of all its withdrawals, and usually changes nothing else.
+    if _verdicts(status) == _verdicts(claim.status):
+        return True
     withdrawn = find_condition(status.conditions, WithdrawalCondition.WITHDRAWN)
     return withdrawn is not None and withdrawn.status is ConditionStatus.UNKNOWN
+
+
+def _verdicts(status: RecordWithdrawalStatus) -> set[tuple[str, ConditionStatus, str]]:
+    return {(condition.type, condition.status, condition.reason) for condition in status.conditions}

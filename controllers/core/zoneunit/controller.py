@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import Final, TypeVar, cast
+from typing import Final, TypeVar
 
 from controllers.api.condition import (
     ACCEPTED,
@@ -323,8 +323,7 @@ class CoreReconciler:
                     continue
             # A rejected status is not sent again for a while. It would otherwise use up the share in every reconcile.
             is_rejected = self._rejections.remaining_s(object_id) is not None
-            needs_share = ref is RECORD_SETS and not is_rejected
-            if needs_share and not shares.try_acquire(cast(RecordSet, claim)):
+            if not is_rejected and not shares.try_acquire(claim, is_provisional=projected.provisional):
                 delays_s.append(POSTPONED_RETRY_S)
                 continue
             writes.append(self._write_status(ref, claim, projected, inputs))

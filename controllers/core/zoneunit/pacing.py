@@ -11,10 +11,12 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, cast
 
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, RecordSetSpec
+from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalSpec
 from controllers.api.update_key import DYNAMIC_LABEL
+from controllers.api.zone import Zone
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.core.declaration.eviction import is_claim_evicted
 from controllers.core.zoneunit.compose import Composition
@@ -32,6 +34,8 @@ MAX_DYNAMIC_BYTES: Final = 512 * 1024
 """The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
 STATUS_SHARE_BYTES: Final = 2 * SHARE_BYTES
 """The size of the RecordSets whose status may be written. A change usually causes two such writes."""
+MAX_PROVISIONAL_WITHDRAWALS: Final = 8
+"""The provisional statuses of RecordWithdrawals that one reconcile writes. One edit can outdate those of a whole zone."""
 
 
 def postpone_excess(
@@ -71,14 +75,24 @@ def postpone_excess(
 
 
 class StatusShares:
-    """The RecordSet statuses that each tenant has had written in one reconcile."""
+    """The status writes of one reconcile."""
 
     def __init__(self, inputs: ZoneInputs) -> None:
         self._inputs = inputs
         self._used_bytes: Counter[str] = Counter()
+        self._withdrawals = 0
 
-    def try_acquire(self, claim: RecordSet) -> bool:
-        """Count a status write, or return False if it must wait. The API server processes the whole object for it."""
+    def try_acquire(self, claim: Zone | RecordSet | RecordWithdrawal, *, is_provisional: bool = False) -> bool:
+        """Count a status write, or return False if it must wait."""
+        if isinstance(claim.spec, RecordSetSpec):
+            return self._try_acquire_bytes(cast(RecordSet, claim))
+        if isinstance(claim.spec, RecordWithdrawalSpec) and is_provisional:
+            self._withdrawals += 1
+            return self._withdrawals <= MAX_PROVISIONAL_WITHDRAWALS
+        return True
+
+    def _try_acquire_bytes(self, claim: RecordSet) -> bool:
+        # The API server processes the whole object, however small the status is.
         tenant = self._inputs.tenant_of(claim)
         if tenant == self._inputs.key.namespace:
             return True

@@ -289,7 +289,7 @@ def with_status(claim: RecordWithdrawal, status: RecordWithdrawalStatus) -> Reco
     return replace(claim, status=status)
 
 
-def test_status_write_is_delayed_only_when_unknown_and_not_ready() -> None:
+def test_new_verdict_is_delayed_only_when_unknown_and_not_ready() -> None:
     claim = withdrawal()
     spec = composed(claim)
     assert changed(claim) == [("old-ip", True)]
@@ -315,3 +315,13 @@ def test_results_are_read_from_part_0_regardless_of_order() -> None:
     further = build.unit(spec.model_copy(update={"part": 1, "parts": (), "withdrawals": ()}))
     for units in ((main, further), (further, main)):
         assert changed(claim, *units) == [("old-ip", False)]
+
+
+def test_new_evidence_for_the_same_verdict_can_wait() -> None:
+    claim = withdrawal()
+    spec = composed(claim)
+    verdict = (("Withdrawn", "False", "StillPublished"), ("Ready", "False", "NotWithdrawn"))
+    status = project_withdrawal(projection_inputs(claim, spec, observed(spec, *verdict)), ACCEPTED, build.NOW)
+    renewed = observed(spec, *verdict, provider={"data": {"serial": 8}})
+    assert changed(with_status(claim, status), renewed) == [("old-ip", True)]
+    assert changed(with_status(claim, status), observed(spec)) == [("old-ip", False)]

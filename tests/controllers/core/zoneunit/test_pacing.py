@@ -16,6 +16,7 @@ from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.pacing import (
     MAX_DYNAMIC_BYTES,
+    MAX_PROVISIONAL_WITHDRAWALS,
     MIN_CHANGE_BYTES,
     SHARE_BYTES,
     StatusShares,
@@ -23,6 +24,7 @@ from controllers.core.zoneunit.pacing import (
 )
 from kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, deleting, inputs, provider, record_set, unit, units, zone
+from tests.controllers.core.withdrawal.build import withdrawal
 
 SHARE = SHARE_BYTES // MIN_CHANGE_BYTES
 GRANT = {
@@ -109,6 +111,13 @@ def test_status_writes_of_a_tenant_are_limited(namespace: str, written: int) -> 
     shares = StatusShares(given([*claims, OTHER], stored()))
     assert sum(map(shares.try_acquire, claims)) == written
     assert shares.try_acquire(OTHER)
+
+
+def test_only_provisional_statuses_of_withdrawals_are_limited() -> None:
+    shares = StatusShares(given([], stored()))
+    acquired = [shares.try_acquire(withdrawal(), is_provisional=True) for _ in range(20)]
+    assert sum(acquired) == MAX_PROVISIONAL_WITHDRAWALS
+    assert shares.try_acquire(withdrawal())
 
 
 def test_postponed_deletions_keep_their_finalizers() -> None:
