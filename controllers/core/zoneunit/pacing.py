@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Final, cast
+from typing import Final
 
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalSpec
@@ -85,7 +85,7 @@ class StatusShares:
     def try_acquire(self, claim: Zone | RecordSet | RecordWithdrawal, *, is_provisional: bool = False) -> bool:
         """Count a status write, or return False if it must wait."""
         if isinstance(claim.spec, RecordSetSpec):
-            return self._try_acquire_bytes(cast(RecordSet, claim))
+            return self._try_acquire_bytes(claim)
         if isinstance(claim.spec, RecordWithdrawalSpec) and is_provisional:
             self._withdrawals += 1
             return self._withdrawals <= MAX_PROVISIONAL_WITHDRAWALS
