@@ -202,6 +202,15 @@ def records_in_one_page(tenants: Tenants) -> None:
         tenants.attacker.create(large_text(tenants, owner))
 
 
+def many_records(tenants: Tenants) -> None:
+    records = [
+        tenants.hostile_record(f"many-{n}", "A", "192.0.2.1") for n in range(300 if tenants.is_full_size else 60)
+    ]
+    for record in records:
+        tenants.attacker.create(record)
+    tenants.attacker.wait_for(records[-1], "Programmed")
+
+
 ATTACKS: Final = (
     unreadable_secret,
     unreadable_services,
@@ -211,6 +220,7 @@ ATTACKS: Final = (
     many_annotations,
     growing_records,
     records_in_one_page,
+    many_records,
 )
 
 
