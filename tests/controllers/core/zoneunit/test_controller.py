@@ -628,27 +628,48 @@ async def _is_served(client: Client, ref: ResourceRef) -> bool:
     return True
 
 
-async def test_changes_beyond_a_tenants_share_wait_for_the_next_reconcile(harness: Harness) -> None:
+async def test_tenant_with_a_backlog_rests_between_its_shares(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_zone_units = ZoneUnitWriter.write_zone_units
+
+    async def take_half_a_second(*arguments: Any) -> Any:
+        harness.now += 0.5
+        return await write_zone_units(*arguments)
+
+    async def stored_names() -> list[str]:
+        """Wait for the cache, and check that only stored RecordSets have their finalizer."""
+        parts = (await harness.client.list(ZONE_UNITS)).items
+        claims = (await harness.client.list(RECORD_SETS)).items
+        for ref, objects in (
+            (ZONE_UNITS, parts),
+            (RECORD_SETS, claims),
+            (ZONES, (await harness.client.list(ZONES)).items),
+        ):
+            for each in objects:
+                await harness.until_seen(ref, ObjectKey.parse(each), each["metadata"]["resourceVersion"])
+        names = sorted(item["name"] for each in parts for item in each["spec"].get("recordSets", ()))
+        assert [each["metadata"]["name"] for each in claims if each["metadata"].get("finalizers")] == names
+        return names
+
+    monkeypatch.setattr(ZoneUnitWriter, "write_zone_units", take_half_a_second)
     await harness.create_accepted_class("class")
     await harness.client.create(NAMESPACES, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "busy"}})
-    grant = {
-        "namespaces": {"selector": {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}},
-        "records": [{"name": {"pattern": ".*"}, "types": ["TXT"]}],
-    }
+    selector = {"matchExpressions": [{"key": "blocked", "operator": "DoesNotExist"}]}
+    grant = {"namespaces": {"selector": selector}, "records": [{"name": {"pattern": ".*"}, "types": ["TXT"]}]}
     zone = {"domainName": "a.test", "zoneClassRef": {"name": "class"}, "provider": PROVIDER}
     await harness.create(ZONES, ZONE, {**zone, "allowedRecordSets": [grant]})
     await harness.reconcile_at(0)
-    await until(lambda: harness.core.zone_units.get(ZONE) is not None)
     text = {"values": [f"{number}{'x' * 3900}" for number in range(7)]}
     spec = {"zoneRef": {"namespace": "default", "name": "zone"}, "provider": PROVIDER, "type": "TXT", "txt": text}
     for name in "abcde":
         await harness.create(RECORD_SETS, ObjectKey("busy", name), {**spec, "name": name, "ttl": 60})
+    assert await stored_names() == []
 
-    assert await harness.reconcile_at(0) is not None
-    claims = (await harness.client.list(RECORD_SETS)).items
-    assert [each["metadata"]["name"] for each in claims if each["metadata"].get("finalizers")] == ["a", "b", "c"]
-    parts = (await harness.client.list(ZONE_UNITS)).items
-    assert sum(len(each["spec"].get("recordSets", ())) for each in parts) == 3
+    # The second reconcile ends at 1.5 and starts a rest of one second, which the third must not extend.
+    for at_s, expected in ((1.0, "abc"), (2.0, "abc"), (2.5, "abcde")):
+        assert await harness.reconcile_at(at_s) is not None
+        assert await stored_names() == list(expected)
 
 
 async def prepare_stale_part(harness: Harness) -> None:

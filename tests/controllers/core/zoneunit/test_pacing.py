@@ -127,6 +127,16 @@ def test_postponed_deletions_keep_their_finalizers() -> None:
     assert paced.needs_finalizer == keys(claims)
 
 
+def test_unchanged_records_do_not_use_up_the_share() -> None:
+    unchanged = burst(3, **LARGE)
+    added = record_set("z-added", "z", namespace="busy", **LARGE)
+    # A new generation of the Zone changes the spec of every part.
+    zone_inputs = replace(
+        given([*unchanged, added], stored(*unchanged)), zone=zone({"generation": 2}, allowedRecordSets=[GRANT])
+    )
+    assert not pace(zone_inputs).postponed
+
+
 def test_changes_to_one_name_stay_together() -> None:
     sibling = record_set("z-sibling", "r000", namespace="busy")
     assert sibling.key in changed(pace(given([*burst(5, **LARGE), sibling], stored())))

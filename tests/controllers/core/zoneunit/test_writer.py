@@ -338,3 +338,9 @@ def test_item_is_dropped_after_a_conflict_only_if_it_is_still_deleted(
     latest = unit(terminating.spec, gone=[] if has_result else [claim.key], metadata=metadata)
     emptied = terminating.spec.model_copy(update={"record_sets": ()})
     assert _is_still_valid(emptied, before, latest) is is_valid
+
+
+def test_write_that_keeps_the_generation_is_not_repeated_after_a_conflict() -> None:
+    """The expectation for a repeated write waits for a new generation."""
+    [part] = units(compose(inputs(record_set("www"))))
+    assert not _is_still_valid(part.spec, part, part)
