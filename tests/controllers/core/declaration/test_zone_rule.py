@@ -13,7 +13,7 @@ from controllers.api.group import CORE_FINALIZER
 from controllers.api.record_set import RecordSetStatus, parse_record_set
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitZoneStatus, ZoneUnit
-from controllers.core.declaration.zone_rule import deletion_blocked_reason
+from controllers.core.declaration.zone_rule import check_zone_unit_binding, deletion_blocked_reason
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.projection import project_record_set, project_zone
 from kube.objects import ObjectKey
@@ -329,3 +329,14 @@ def test_catalog_must_be_in_the_namespace_of_its_class(namespace: str, catalog: 
     claim = zone(catalog=catalog, zoneClassRef={"namespace": namespace, "name": "hosted"})
     composed = compose(inputs(zone=claim, zone_class=shared, provider=provider(zoneUnit={"zoneTransfers": True})))
     assert reported(composed)[1] == reason
+
+
+@pytest.mark.parametrize(
+    ("field", "change"), [("zone", {"domain_name": "other.test"}), ("provider", {"name": "other.test"})]
+)
+def test_binding_is_checked_in_every_part(field: str, change: dict[str, str]) -> None:
+    [main] = units(compose(inputs()))
+    other = getattr(main.spec, field).model_copy(update=change)
+    further = replace(main, spec=main.spec.model_copy(update={"part": 1, field: other}))
+    assert check_zone_unit_binding(zone(), inputs(units=[main])).accepted
+    assert not check_zone_unit_binding(zone(), inputs(units=[main, further])).accepted

@@ -33,6 +33,7 @@ from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
 from controllers.core.zoneunit.controller import (
     CONFLICT_RETRY_S,
+    POSTPONED_RETRY_S,
     PROVISIONAL_STATUS_DELAY_S,
     REJECTED_RETRY_S,
     REPLACEMENT_POLL_S,
@@ -40,6 +41,7 @@ from controllers.core.zoneunit.controller import (
     provisional_delay_s,
 )
 from controllers.core.zoneunit.inputs import CoreInformers
+from controllers.core.zoneunit.pacing import StatusShares
 from controllers.core.zoneunit.writer import ZoneUnitWriter
 from controllers.providers.hosted.contract import provider_manifest
 from controllers.runtime.controller import Requeue
@@ -446,6 +448,10 @@ async def test_fallback_for_a_rejected_status_is_written_once(
         await harness.until_seen(RECORD_SETS, CLAIM, version)
 
     assert len(versions) == 1
+    # A status that is not sent needs no share, so it never causes an early retry.
+    with monkeypatch.context() as patched:
+        patched.setattr(StatusShares, "try_acquire", lambda *_, **__: False)
+        assert await harness.reconcile_at(4) != POSTPONED_RETRY_S
     # The rejection is cached, so the same status is not sent again until the entry expires.
     assert len(rejections) == 1 + foreign
     await harness.reconcile_at(5 + REJECTION_TTL_S)

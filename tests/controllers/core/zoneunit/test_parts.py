@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from controllers.api.zone_unit import PrivateProviderData, UnitRecordSet, ZoneUnit
-from controllers.core.zoneunit.compose import compose
+from controllers.core.zoneunit.compose import _build_part, compose
 from controllers.core.zoneunit.parts import (
     MAX_GROWN_PART_BYTES,
     MAX_PART_BYTES,
@@ -21,6 +22,8 @@ from controllers.core.zoneunit.parts import (
 )
 from kube.objects import ObjectKey
 from tests.controllers.core.build import inputs, record_set, unit
+from tests.controllers.core.withdrawal.build import inputs as with_withdrawal
+from tests.controllers.core.withdrawal.build import withdrawal
 
 EMPTY = MergedZoneUnit.empty()
 
@@ -215,3 +218,21 @@ def test_item_stays_when_one_of_two_parts_drops_it() -> None:
     after_move, _ = during_move.updated([emptied, new_part])
     assert after_move.part_of == {claim.key: 1}
     assert list(after_move.items) == [claim.key]
+
+
+@pytest.mark.parametrize("has_neighbour", [False, True])
+def test_name_of_a_removed_item_does_not_attract_a_new_one(has_neighbour: bool) -> None:
+    removed, neighbour = build_item(record_set("old", "www")), large(1, 1)
+    spec = compose(inputs()).parts[0]  # type: ignore[index]
+    second = spec.model_copy(update={"part": 1, "record_sets": (removed, neighbour) if has_neighbour else (removed,)})
+    stored, _ = EMPTY.updated([unit(spec), unit(second)])
+    added = build_item(record_set("new", "www"))
+    assert position(assign_parts([neighbour, added] if has_neighbour else [added], stored))[added.key] == 0
+
+
+def test_stored_part_is_reused_only_without_the_lists_of_part_0() -> None:
+    main = compose(with_withdrawal(withdrawal())).parts[0]  # type: ignore[index]
+    empty = main.model_copy(update={"withdrawals": ()})
+    assert _build_part(empty, 0, (), empty) is empty
+    for stored in (main, empty.model_copy(update={"parts": (1,)})):
+        assert _build_part(empty, 0, (), stored) == empty
