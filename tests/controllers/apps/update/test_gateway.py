@@ -455,3 +455,28 @@ async def test_only_a_key_for_dyndns_needs_a_password(
     gateway.use_key("team", **fields)
     gateway.secret["data"]["password"] = b64encode(password)
     assert (await gateway.gateway._keys._evaluate(gateway.update_key))[0] == reason
+
+
+@pytest.mark.parametrize(
+    ("respond_when", "names", "is_tracked"), [("Stored", "a", True), ("Stored", "", False), ("Served", "a", False)]
+)
+async def test_only_changes_that_are_answered_early_can_become_overdue(
+    gateway: Gateway, respond_when: str, names: str, is_tracked: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(UpdateReconciler, "_store", AsyncMock())
+    monkeypatch.setattr(UpdateReconciler, "_publish", AsyncMock())
+    gateway.use_key("team", respondWhen=respond_when)
+    reconciler, scope = gateway.reconciler(), Scope.of(gateway.update_key)
+    records = [Record(each, 1, 1, 60, bytes(4)) for each in names]
+    await reconciler._process(scope, [Update(gateway.update_key, [], records)])
+    assert (scope in reconciler._answered) is is_tracked
+
+
+@pytest.mark.parametrize("fields", [{"other_data": b"client"}, {"tsig_error": Rcode.BADTIME}])
+def test_reply_does_not_repeat_the_error_fields_of_a_request(gateway: Gateway, fields: dict[str, Any]) -> None:
+    query = dns.message.make_query("example.com", "SOA")
+    query.use_tsig(gateway.key, **fields)
+    request = Request(query.to_wire())
+    reply = dns.message.from_wire(request._add_tsig(dns.message.Message().to_wire(), 0, 512), keyring=False)
+    assert reply.tsig is not None
+    assert (reply.tsig[0].error, reply.tsig[0].other) == (0, b"")
