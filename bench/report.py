@@ -106,6 +106,8 @@ Each round runs every server in turn, and the tables show the median of all
 rounds. UDP load comes from `bench/generator`, because dnsperf peaks at about 165,000 queries per second on one core.
 
 In the tables, `k` means thousands, `us` means microseconds, and `A / B` is the ratio of two results.
+
+Each section names its machine and date, and describes the code of that date. Compare times and rates only within a section.
 """
 
 _HEADLINES: Final = "### Cost of changes"
