@@ -43,7 +43,8 @@ class ProjectionInputs:
     def result(self) -> UnitWithdrawalStatus | None:
         """The provider's result for this namespace and name, which may be stale."""
         results = self.unit.status.withdrawals if self.unit is not None else ()
-        return next((result for result in results if result.key == self.claim.key), None)
+        namespace, name = self.claim.key
+        return next((each for each in results if each.claim_name == name and each.claim_namespace == namespace), None)
 
 
 FreshnessCheck = Callable[[ProjectionInputs, UnitWithdrawalStatus], bool]
@@ -90,7 +91,9 @@ def _unit_is_observed(inputs: ProjectionInputs, result: UnitWithdrawalStatus) ->
 
 def _item_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:
     items = inputs.unit.spec.withdrawals if inputs.unit is not None else ()
-    return inputs.item is not None and any(item == inputs.item for item in items)
+    desired = inputs.item
+    # Comparing whole items is slow, and a zone can have hundreds.
+    return desired is not None and any(item == desired for item in items if item.claim_uid == desired.claim_uid)
 
 
 def _claim_matches(inputs: ProjectionInputs, result: UnitWithdrawalStatus) -> bool:

@@ -28,9 +28,9 @@ from zonemodel.model import encode_canonical
 
 SHARE_BYTES: Final = 96 * 1024
 """The size of the items that one namespace may change in one reconcile. A single change may exceed it."""
-MIN_CHANGE_BYTES: Final = 2 * 1024
+MIN_CHANGE_BYTES: Final = 4 * 1024
 """The least that a change counts, because even a small one takes several requests."""
-MAX_DYNAMIC_BYTES: Final = 512 * 1024
+MAX_DYNAMIC_BYTES: Final = 1024 * 1024
 """The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
 STATUS_SHARE_BYTES: Final = 2 * SHARE_BYTES
 """The size of the RecordSets whose status may be written. A change usually causes two such writes."""
