@@ -128,9 +128,18 @@ def wait_until_registered(shell: Shell, leases: dict[str, str]) -> None:
     shell.ok("kubectl wait recordsets --all --for=condition=Programmed")
 
 
+@pytest.fixture
+def own_shell(tmp_path: Path) -> Iterator[Shell]:
+    """An installation like that of `shell`, without the keys and leases of an earlier test."""
+    with run_up(tmp_path) as (shell, _):
+        move_from_bind(shell)
+        yield shell
+
+
 @pytest.mark.parametrize("timeout", ["documented", "default"])
-def test_kea_changes_imported_leases_and_registers_a_burst(shell: Shell, timeout: str) -> None:
+def test_kea_changes_imported_leases_and_registers_a_burst(own_shell: Shell, timeout: str) -> None:
     """Kea's default timeout is 100 ms, so that case needs a machine that is not overloaded."""
+    shell = own_shell
     shell.ok(code_blocks(DHCP, "sh")[0])
     ddns = json.loads((shell.folder / "kea-dhcp-ddns.conf").read_text())
     if timeout == "default":
