@@ -198,9 +198,11 @@ class ZoneUnitWriter:
         return failures
 
     async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
-        """Replace an object's status. Ignore a deleted object, and raise Conflict if it was recreated."""
+        """Replace an object's status. Ignore a deleted or edited object, and raise Conflict if it was recreated."""
         operations: list[PatchOperation] = [
             {"op": "test", "path": "/metadata/uid", "value": meta.uid},
+            # A request of a former leader can arrive late. It must not replace the status of a later generation.
+            {"op": "test", "path": "/metadata/generation", "value": meta.generation},
             # `add` replaces an existing value (RFC 6902 section 4.1).
             {"op": "add", "path": "/status", "value": status.dump()},
         ]
@@ -211,14 +213,16 @@ class ZoneUnitWriter:
         except NotFound:
             return
         except Invalid as error:
-            if error.causes or not await self._was_replaced(ref, meta):
+            if error.causes:
                 raise
-            raise Conflict(error.message, code=error.code, reason=error.reason) from error
-
-    async def _was_replaced(self, ref: ResourceRef, meta: ObjectMeta) -> bool:
-        """Return whether the object was deleted or recreated. A failed JSON Patch `test` has no distinct error code."""
-        stored = await self._read(ref, meta)
-        return stored is None or ObjectMeta.parse(stored).uid != meta.uid
+            # A failed JSON Patch `test` has no distinct error code.
+            stored = await self._read(ref, meta)
+            latest = ObjectMeta.parse(stored) if stored is not None else None
+            if latest is None or latest.uid != meta.uid:
+                raise Conflict(error.message, code=error.code, reason=error.reason) from error
+            # An edit causes another reconcile, so it need not fail this one, which other namespaces share.
+            if latest.generation == meta.generation:
+                raise
 
     async def _prune_part(self, zone: ObjectKey, unit: ZoneUnit, composition: Composition) -> None:
         """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""

@@ -357,6 +357,18 @@ async def test_status_is_not_written_to_a_recreated_record_set(harness: Harness)
     assert not await harness.has_status(RECORD_SETS, CLAIM)
 
 
+async def test_status_is_not_written_to_a_later_generation(harness: Harness) -> None:
+    """A former leader's request can arrive after the new leader has reported on an edit."""
+    await harness.create(RECORD_SETS, CLAIM, WWW)
+    await harness.reconcile_at(0)
+    harness.stop_informers()
+    await harness.client.patch_merge(RECORD_SETS, {"spec": {"ttl": 77}}, namespace=CLAIM.namespace, name=CLAIM.name)
+
+    await harness.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
+
+    assert not await harness.has_status(RECORD_SETS, CLAIM)
+
+
 async def test_status_rejection_without_causes_is_not_treated_as_a_conflict(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
