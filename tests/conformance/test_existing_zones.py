@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import math
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -208,13 +209,16 @@ def test_ignored_changes_are_neither_programmed_nor_deleted(
 
 @on_webhook
 @pytest.mark.parametrize("apex", ["listed", "omitted"])
-def test_partial_listing_changes_nothing(harness: Harness, case: Scenario, driver: WebhookDriver, apex: str) -> None:
+def test_partial_listing_changes_nothing(
+    harness: Harness, case: Scenario, driver: WebhookDriver, apex: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     deleted, claim = case.a("deleted", OLD), case.a("foreign", NEW)
     case.set_addresses("foreign", FOREIGN)
     case.publish(case.zone, case.a("kept", OLD), deleted)
     before = driver.revision()
+    # This outlasts the partial listings, because the last of them can still be in use when they end.
+    monkeypatch.setattr("controllers.providers.webhook.zone.Sightings.unverified", property(_never_confirmed))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("controllers.providers.webhook.zone.Sightings.unverified", property(_never_confirmed))
         patch.setattr(driver, "hidden", lambda name: apex == "omitted" or name != case.domain)
         harness.apply(claim)
         harness.delete(deleted)
@@ -231,8 +235,8 @@ def test_partial_listing_changes_nothing(harness: Harness, case: Scenario, drive
 
 
 def _never_confirmed(sightings: Sightings) -> set[tuple[str, str]]:
-    """Stop the confirmation period from ending, however slowly the test runs."""
-    return set(sightings._missing_since)
+    """Stop the confirmation period from ending, however slowly the test runs. Our own deletions have none."""
+    return {key for key, since in sightings._missing_since.items() if since != -math.inf}
 
 
 @on_webhook
