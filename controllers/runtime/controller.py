@@ -22,6 +22,8 @@ _log = structlog.get_logger(__name__)
 
 K = TypeVar("K", bound=Hashable)
 
+SHORT_COOLDOWN_S: Final = 0.25
+"""The `max_cooldown_s` of the controllers between an edit and its answer. One edit can wait for four such pauses."""
 _SPARE_WORKERS: Final = 2
 _MIN_COOLDOWN_S: Final = 0.05
 """Shorter reconciles have no cooldown. One change takes several in a row, and a cooldown would delay each of them."""

@@ -96,7 +96,7 @@ class CompositionCache:
     `confirmed` contains changes that a user confirmed to the change guard and that are not written yet. If it is
     lost, the user must confirm the remaining changes again. `is_crd_terminating` is the API server's last answer on
     whether the RecordSet CRD is being deleted. `postponed` lists the changes that exceeded their namespace's share.
-    They go first once the clock reaches `rest_until`.
+    They go first once the clock reaches `rest_until`. `edited_at` has the time of each namespace's last change, if it is recent.
 
     `converged` contains accepted RecordSets whose item, finalizer and status are up to date. They are left out of
     compositions until one of their inputs changes. The zone's other RecordSets are `pending`. `namespaces` counts both.
@@ -109,6 +109,7 @@ class CompositionCache:
     is_crd_terminating: bool = False
     postponed: tuple[ObjectKey, ...] = ()
     rest_until: float = 0.0
+    edited_at: dict[str, float] = field(default_factory=dict)
     stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
     _is_recovered: bool = False
     _cache_key: CacheKey = ()

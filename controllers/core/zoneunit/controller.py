@@ -63,7 +63,7 @@ from controllers.core.zoneunit.inputs import (
 )
 from controllers.core.zoneunit.move import find_replacement_zone
 from controllers.core.zoneunit.open_updates import UPDATE_DELAY_S, OpenUpdates
-from controllers.core.zoneunit.pacing import StatusShares, postpone_excess
+from controllers.core.zoneunit.pacing import StatusShares, choose_share_bytes, postpone_excess
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
     project_record_set,
@@ -73,7 +73,7 @@ from controllers.core.zoneunit.projection import (
 from controllers.core.zoneunit.write_failure import apply_finalizer_failures, apply_write_failures
 from controllers.core.zoneunit.writer import Expectations, ZoneUnitWriter
 from controllers.runtime import metrics
-from controllers.runtime.controller import Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import SHORT_COOLDOWN_S, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventRecorder, EventType
 from controllers.runtime.writes import RejectionCache, run_concurrently, send_patch, status_patch
 from kube.client import Client
@@ -141,8 +141,6 @@ POSTPONED_RETRY_S: Final = 0.2
 REST_FACTOR: Final = 2
 """How much longer than a reconcile a backlog then waits. The provider and the history need about that long to follow."""
 MAX_REST_S: Final = 2.0
-MAX_COOLDOWN_S: Final = 0.5
-"""The longest pause between two reconciles of a zone. It delays every namespace, and one change can take three."""
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 REPLACEMENT_POLL_S: Final = 5.0
 TIME_SLICE_S: Final = 0.02
@@ -181,7 +179,7 @@ class CoreReconciler:
         self._contracts = ContractCache()
         self._batch_window = BatchWindow(clock)
         self._rejections: RejectionCache[tuple[str, ObjectKey]] = RejectionCache(clock)
-        self.controller = Controller("core", self.reconcile, workers=4, max_cooldown_s=MAX_COOLDOWN_S)
+        self.controller = Controller("core", self.reconcile, workers=4, max_cooldown_s=SHORT_COOLDOWN_S)
         self.conversions = ConversionQueue(converter or ConversionClient(), self.controller.enqueue)
         self._blocked_zones = metrics.StateGauge(metrics.GUARD_HOLDS, metrics.GUARD_HELD_ZONES)
         self._read_error = ""
@@ -216,6 +214,7 @@ class CoreReconciler:
         # The authority rule needs current inputs. Nothing is awaited between here and marking this zone as being written.
         inputs = self._complete_inputs(inputs, cache)
         composition, batch_wait_s = self._compose_batched(inputs, cache)
+        share_bytes = choose_share_bytes(inputs, cache.edited_at, started)
         if inputs.zone is not None and _acquires_names(inputs, composition):
             if self._overlaps.has_unseen_write(inputs.zone, is_new=not inputs.units):
                 return Requeue(CONFLICT_RETRY_S)
@@ -225,7 +224,7 @@ class CoreReconciler:
                 inputs, cache.is_crd_terminating = corrected, corrected.is_crd_terminating
                 composition, batch_wait_s = self._compose_batched(inputs, cache)
             is_resting = started < cache.rest_until
-            composition = postpone_excess(inputs, composition, cache.postponed, is_resting=is_resting)
+            composition = postpone_excess(inputs, composition, cache.postponed, share_bytes, is_resting=is_resting)
             cache.postponed = composition.postponed
             finalizer_failures = await self._writer.add_finalizers(inputs, composition)
             composition = apply_finalizer_failures(composition, finalizer_failures)
@@ -235,7 +234,7 @@ class CoreReconciler:
             self._overlaps.writing.discard(key)
         written = self._clock()
         removal_failures = await self._writer.remove_finalizers(inputs, composition)
-        status_wait_s = await self._project(inputs, composition, cache)
+        status_wait_s = await self._project(inputs, composition, cache, StatusShares(inputs, share_bytes))
         now = self._clock()
         if composition.postponed and not is_resting:
             # The namespace with the backlog rests instead of the whole zone, so that others need not wait.
@@ -302,7 +301,9 @@ class CoreReconciler:
             self._caches.pop(inputs.key, None)
             self.conversions.forget(inputs.key)
 
-    async def _project(self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache) -> float:
+    async def _project(
+        self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache, shares: StatusShares
+    ) -> float:
         """Write changed statuses. Provisional ones are delayed, because a final status usually follows at once.
 
         Return the seconds until the next delayed or rejected write is due, or 0 if there is none.
@@ -314,7 +315,7 @@ class CoreReconciler:
         now = self._clock()
         projections = list(self._projections(inputs, composition, cache))
         backlog = Counter(claim.meta.namespace for _, claim, _ in projections)
-        shares = StatusShares(inputs)
+        backlog.update(key.namespace for key in composition.postponed)
         for ref, claim, projected in projections:
             object_id = (ref.kind, claim.key)
             if projected.provisional:

@@ -3,7 +3,7 @@
 A zone is reconciled as a whole, so everyone waits for the writes of everyone else. Without a limit, a tenant that changes
 many or large RecordSets at once would delay the other namespaces for as long as the API server needs to store them all.
 The changes beyond its share are *postponed*: their items, finalizers and statuses wait for a later reconcile.
-The Zone's own namespace has no limit.
+The Zone's own namespace has no limit. Shares are smaller while several namespaces edit the zone.
 """
 
 from __future__ import annotations
@@ -34,14 +34,33 @@ MIN_CHANGE_BYTES: Final = 4 * 1024
 """The least that a change counts, because even a small one takes several requests."""
 MAX_DYNAMIC_BYTES: Final = 1024 * 1024
 """The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
-STATUS_SHARE_BYTES: Final = 2 * SHARE_BYTES
-"""The size of the RecordSets whose status may be written. A change usually causes two such writes."""
+CONTENDED_SHARE_BYTES: Final = SHARE_BYTES // 4
+"""The share while another namespace is editing too. Its change must pass through several controllers behind each share."""
+ACTIVE_FOR_S: Final = 5.0
+"""How long a namespace counts as editing after its last change."""
+STATUSES_PER_CHANGE: Final = 2
+"""A change usually causes a provisional status and a final one."""
 MAX_WITHDRAWAL_STATUSES: Final = 8
 """The statuses of RecordWithdrawals that one reconcile writes. One edit can outdate those of a whole zone."""
 
 
+def choose_share_bytes(inputs: ZoneInputs, edited_at: dict[str, float], now: float) -> int:
+    """Return each namespace's share of this reconcile. Updates `edited_at`, the time of each one's last change."""
+    for claim in inputs.record_sets:
+        if claim.status.observed_generation != claim.meta.generation:
+            edited_at[inputs.tenant_of(claim)] = now
+    for tenant in [tenant for tenant, at in edited_at.items() if now - at >= ACTIVE_FOR_S]:
+        del edited_at[tenant]
+    return CONTENDED_SHARE_BYTES if len(edited_at) > 1 else SHARE_BYTES
+
+
 def postpone_excess(
-    inputs: ZoneInputs, composition: Composition, waiting: Sequence[ObjectKey], *, is_resting: bool = False
+    inputs: ZoneInputs,
+    composition: Composition,
+    waiting: Sequence[ObjectKey],
+    share_bytes: int = SHARE_BYTES,
+    *,
+    is_resting: bool = False,
 ) -> Composition:
     """Return the composition without the changes that exceed their namespace's share, and list them in `postponed`.
 
@@ -67,7 +86,7 @@ def postpone_excess(
         if is_resting and not claims.keys().isdisjoint(waiting):
             postponed += [item.key for item in items]
         else:
-            postponed += _find_excess(items, claims, composition.current)
+            postponed += _find_excess(items, claims, composition.current, share_bytes)
     if not postponed:
         return composition
 
@@ -83,8 +102,9 @@ def postpone_excess(
 class StatusShares:
     """The status writes of one reconcile."""
 
-    def __init__(self, inputs: ZoneInputs) -> None:
+    def __init__(self, inputs: ZoneInputs, share_bytes: int = SHARE_BYTES) -> None:
         self._inputs = inputs
+        self._limit_bytes = STATUSES_PER_CHANGE * share_bytes
         self._used_bytes: Counter[str] = Counter()
         self._withdrawals = 0
 
@@ -108,7 +128,7 @@ class StatusShares:
         tenant = self._inputs.tenant_of(claim)
         if tenant == self._inputs.key.namespace:
             return True
-        if self._used_bytes[tenant] >= STATUS_SHARE_BYTES:
+        if self._used_bytes[tenant] >= self._limit_bytes:
             return False
         self._used_bytes[tenant] += max(len(encode_canonical(claim.spec.dump())), MIN_CHANGE_BYTES)
         return True
@@ -142,13 +162,13 @@ def _is_enforced_by_owner(item: UnitRecordSet, claim: RecordSet, inputs: ZoneInp
 
 
 def _find_excess(
-    changes: Sequence[UnitRecordSet], claims: Mapping[ObjectKey, RecordSet], current: MergedZoneUnit
+    changes: Sequence[UnitRecordSet], claims: Mapping[ObjectKey, RecordSet], current: MergedZoneUnit, share_bytes: int
 ) -> list[ObjectKey]:
     """Return the keys of one namespace's changes that do not fit in its share.
 
     The changes to one name stay together, because a Provider's pair rules compare them.
     """
-    fitting = _count_fitting(_write_costs_bytes(changes, current), SHARE_BYTES)
+    fitting = _count_fitting(_write_costs_bytes(changes, current, share_bytes), share_bytes)
     admitted = list(changes[: max(fitting, 1)])
     # A dynamic update is atomic (RFC 2136 section 3.7), and nothing shows where one ends and the next begins.
     updates = [item for item in changes if DYNAMIC_LABEL in claims[item.key].meta.labels]
@@ -163,7 +183,7 @@ def _count_fitting(costs_bytes: Iterable[int], limit_bytes: int) -> int:
     return sum(1 for _ in takewhile(lambda total: total <= limit_bytes, accumulate(costs_bytes)))
 
 
-def _write_costs_bytes(changes: Iterable[UnitRecordSet], current: MergedZoneUnit) -> Iterator[int]:
+def _write_costs_bytes(changes: Iterable[UnitRecordSet], current: MergedZoneUnit, share_bytes: int) -> Iterator[int]:
     """Yield the cost of each change. A part is written whole, so a small change to a large part is not cheap."""
     unwritten = {unit.spec.part: unit.spec for unit in current.units}
     for item in changes:
@@ -171,7 +191,7 @@ def _write_costs_bytes(changes: Iterable[UnitRecordSet], current: MergedZoneUnit
         if item.key in current.part_of and (spec := unwritten.pop(current.part_of[item.key], None)):
             excess_bytes = sum(map(current.size_bytes, spec.record_sets)) - TYPICAL_PART_BYTES
         # Leave room for more changes to the same part. One from an earlier version can have hundreds of items.
-        yield max(_item_cost_bytes(item), min(excess_bytes, SHARE_BYTES // 2))
+        yield max(_item_cost_bytes(item), min(excess_bytes, share_bytes // 2))
 
 
 def _item_cost_bytes(item: UnitRecordSet) -> int:

@@ -9,17 +9,20 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint_group import OWNER_NAMESPACE_LABEL
-from controllers.api.record_set import RecordSet
+from controllers.api.record_set import RecordSet, RecordSetStatus
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone_unit import ZoneUnit
 from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.pacing import (
+    ACTIVE_FOR_S,
+    CONTENDED_SHARE_BYTES,
     MAX_DYNAMIC_BYTES,
     MAX_WITHDRAWAL_STATUSES,
     MIN_CHANGE_BYTES,
     SHARE_BYTES,
     StatusShares,
+    choose_share_bytes,
     postpone_excess,
 )
 from kube.objects import ObjectKey
@@ -71,6 +74,38 @@ def test_burst_of_one_namespace_does_not_delay_another(fields: dict[str, Any], f
     written = keys([*claims[:fitting], OTHER])
     assert changed(paced) == paced.needs_finalizer == paced.record_results.keys() == written
     assert set(paced.postponed) == keys(claims[fitting:])
+
+
+@pytest.mark.parametrize("namespace", ["other", "team"])
+def test_share_is_smaller_while_another_namespace_edits(namespace: str) -> None:
+    alone = given(burst(SHARE), stored())
+    together = given([*burst(SHARE), *burst(1, namespace)], stored())
+    edited_at: dict[str, float] = {}
+    assert choose_share_bytes(alone, edited_at, 0.0) == SHARE_BYTES
+    assert choose_share_bytes(together, edited_at, 1.0) == CONTENDED_SHARE_BYTES
+    assert choose_share_bytes(alone, edited_at, ACTIVE_FOR_S) == CONTENDED_SHARE_BYTES
+    assert choose_share_bytes(alone, edited_at, 1.0 + ACTIVE_FOR_S) == SHARE_BYTES
+
+
+def test_record_set_that_was_not_edited_leaves_the_share_alone() -> None:
+    idle = replace(OTHER, status=RecordSetStatus(observed_generation=1))
+    assert choose_share_bytes(given([*burst(1), idle], stored()), {}, 0.0) == SHARE_BYTES
+
+
+def test_smaller_share_limits_changes_and_statuses() -> None:
+    claims = burst(SHARE)
+    zone_inputs = given(claims, stored())
+    assert changed(postpone_excess(zone_inputs, compose(zone_inputs), (), CONTENDED_SHARE_BYTES)) == keys(claims[:6])
+    assert sum(map(StatusShares(zone_inputs, CONTENDED_SHARE_BYTES).try_acquire, claims)) == 12
+
+
+def test_oversized_part_takes_several_changes_at_once() -> None:
+    """Earlier versions stored hundreds of items in one part."""
+    first, *others = stored(*burst(20 * SHARE))
+    items = tuple(item for each in (first, *others) for item in each.spec.record_sets)
+    oversized = unit(first.spec.model_copy(update={"record_sets": items, "parts": ()}))
+    edited = burst(20 * SHARE, metadata={"generation": 2}, ttl=60)
+    assert SHARE // 2 <= len(changed(pace(given(edited, [oversized])))) < SHARE
 
 
 def test_change_that_exceeds_a_share_is_written_alone() -> None:
