@@ -69,7 +69,7 @@ from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.keys import KeyMapper
 from controllers.providers.shared.reporter import MIN_REQUEUE_S, StatusReporter
 from controllers.providers.shared.status import StatusDelay
-from controllers.runtime.controller import Channel, Controller, Requeue, Watches, old_and_new
+from controllers.runtime.controller import SHORT_COOLDOWN_S, Channel, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
 from controllers.runtime.writes import send_patches
 from kube.client import Client
@@ -82,8 +82,6 @@ CREATED: Final = "HostedZoneCreated"
 DELETED: Final = "HostedZoneDeleted"
 RETAINED: Final = "HostedZoneRetained"
 DELETION_POLL_S: Final = 5.0
-MAX_COOLDOWN_S: Final = 0.5
-"""The longest pause between two reconciles of a zone. One tenant's burst makes the others wait this long."""
 CHANGING_GROUP: Final = condition_false(
     Reason.PROVIDER_CHANGE_PENDING, "Removing the zone from a server group that its ZoneClass does not name."
 )
@@ -264,9 +262,12 @@ class ZoneUnitReconciler:
         if rollout.served_revision > state.served_revision:
             self._reporter.record_progress(view.key)
         state.served_revision = rollout.served_revision
+        outcome = _Outcome(decision, items, keys, publication, history, rollout)
         report_after_s = self._reporter.wait_s(view.key)  # Status writes are debounced.
+        if report_after_s and self._withdrawals.is_republished(view, main, self._published_state(view, outcome)):
+            report_after_s = 0.0  # The address could be gone again by then, and its withdrawal would stay verified.
         if not report_after_s:
-            await self._report(view, main, _Outcome(decision, items, keys, publication, history, rollout))
+            await self._report(view, main, outcome)
 
         page_due_s = await self._publisher.delete_unused_pages(
             view,
@@ -303,6 +304,16 @@ class ZoneUnitReconciler:
         if (health := self._health.pop(key, None)) is not None:
             health.close()
 
+    def _published_state(self, view: HostedView, outcome: _Outcome) -> PublishedState:
+        return PublishedState(
+            outcome.decision.header,
+            outcome.history,
+            outcome.rollout,
+            outcome.publication.manifest,
+            outcome.decision.unknown_ttl_s,
+            self._health[view.key].standby_values,
+        )
+
     async def _report(self, view: HostedView, main: ZoneUnit, outcome: _Outcome) -> None:
         """Write the status of the zone, its RecordSets and its withdrawals."""
         decision, publication = outcome.decision, outcome.publication
@@ -313,9 +324,7 @@ class ZoneUnitReconciler:
             results = warn_about_weights(outcome.items, results, self._caches[view.key].weighted_names)
         zone = build_zone_result(view.key, publication, history, rollout, decision)
 
-        published = PublishedState(
-            decision.header, history, rollout, publication.manifest, decision.unknown_ttl_s, health.standby_values
-        )
+        published = self._published_state(view, outcome)
         previous = self._reporter.get_status(main).withdrawals
         withdrawals = self._withdrawals.observe(view, main, published, previous, self._context.wall_clock())
         zone = replace(zone, withdrawals=withdrawals)
@@ -416,7 +425,7 @@ def setup_zone_unit_controller(
     scheduler = ProbeScheduler("hosted", prober.probe, probed.publish, context.now)
     aliases = AliasResolver(NetworkDnsClient(), informers.published_zones, probed.publish, intervals)
     reconciler = ZoneUnitReconciler(client, context, informers, intervals, scheduler, aliases, dnssec)
-    controller = Controller("hosted-zone-unit", reconciler.reconcile, max_cooldown_s=MAX_COOLDOWN_S)
+    controller = Controller("hosted-zone-unit", reconciler.reconcile, max_cooldown_s=SHORT_COOLDOWN_S)
     keys = KeyMapper(context, by_domain=True)
     watches.on_delete(context.informers.zone_units, reconciler.forget_unit)
     watches.watch(context.informers.zone_units, keys.zones_for_zone_unit, controller)

@@ -118,14 +118,19 @@ class Scenario:
         self.scheduler.now += timedelta(seconds=after_s)
         self.scheduler.elapsed_s += after_s
         self.scheduler.answers = (answers[0], answers[1]) if answers else None
-        rollout = RolloutStatus(len(SERVERS), 1, self.served_revision, self.behind, ())
-        published = PublishedState(self.header, self.history, rollout, None, self.unknown_ttl_s)
-        main = self.view.main
-        assert main is not None
-        self.results = self.watch.observe(self.view, main, published, self.results, self.scheduler.now)
+        self.results = self.watch.observe(
+            self.view, self.view.parts[0], self._published(), self.results, self.scheduler.now
+        )
         (result,) = self.results
         found = next(each for each in result.conditions if each.type == "Withdrawn")
         return found.status.value, found.reason
+
+    def is_republished(self) -> bool:
+        return self.watch.is_republished(self.view, self.view.parts[0], self._published())
+
+    def _published(self) -> PublishedState:
+        rollout = RolloutStatus(len(SERVERS), 1, self.served_revision, self.behind, ())
+        return PublishedState(self.header, self.history, rollout, None, self.unknown_ttl_s)
 
     def evidence(self) -> Any:
         (result,) = self.results
@@ -218,6 +223,18 @@ def test_rollout_of_a_later_edit_keeps_the_verdict(served_revision: int, after_s
     scenario.served_revision = served_revision
     expected = ("True", "Verified") if is_verified else ("Unknown", "DNSProbeFailed")
     assert scenario.observe(NXDOMAIN, NXDOMAIN, after_s=after_s) == expected
+
+
+def test_address_that_returns_is_noticed_between_observations() -> None:
+    scenario = Scenario()
+    assert not scenario.is_republished()
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    scenario.publish(www("198.51.100.1"))
+    assert not scenario.is_republished()
+    scenario.publish(www(ADDRESS))
+    assert scenario.is_republished()
+    scenario.observe(NXDOMAIN, NXDOMAIN)
+    assert not scenario.is_republished(), "one report is enough"
 
 
 def test_served_address_or_timeout_overrides_clean_snapshot() -> None:
