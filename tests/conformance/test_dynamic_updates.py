@@ -135,6 +135,16 @@ def test_nsupdate_changes_a_cloud_zone(harness: Harness, provider: str, monkeypa
         assert scenario.driver.lookup(domain, f"foreign.{domain}", "A") == rrset("A", "192.0.2.9")
 
 
+def test_key_adds_and_deletes_text_with_a_nul_octet(harness: Harness) -> None:
+    scenario, text = Scenario(harness, "hosted"), r'"a\000b"'
+    name = f"nul.{scenario.domain}"
+    with scenario.gateway():
+        assert scenario.send(f"add nul 60 TXT {text}", 'add nul 60 TXT "plain"') == "NOERROR"
+        assert scenario.driver.lookup(scenario.domain, name, "TXT") == {(60, text), (60, '"plain"')}
+        assert scenario.send(f"delete nul TXT {text}") == "NOERROR"
+        assert scenario.driver.lookup(scenario.domain, name, "TXT") == {(60, '"plain"')}
+
+
 def test_update_waits_until_the_zone_class_is_reconciled(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     scenario, checked, check = Scenario(harness, "hosted"), asyncio.Event(), Transaction.check
 

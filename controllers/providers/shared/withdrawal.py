@@ -457,17 +457,25 @@ def _resolve_cname_chain(question: Question, probe_round: ProbeRound, address: A
     return chain
 
 
+def _has_address(answer: Answer, address: str) -> bool:
+    """Return whether an answer has the address as a value or as a hint. The values of a referral are name servers."""
+    if answer.outcome is AnswerKind.REFERRAL:
+        return False
+    return any(address in (value, *address_hints(value)) for value in answer.values)
+
+
+def _find_failure(answers: list[Answer], apex: Answer | None) -> Answer | None:
+    """Return the first answer that proves nothing, or the apex's if the server does not have the zone."""
+    for answer in answers:
+        if not _is_conclusive(answer):
+            return answer
+    return apex if apex is not None and apex.outcome is not AnswerKind.DATA else None
+
+
 def _observe_server(server: str, address: str, chains: list[list[Answer]], apex: Answer | None) -> ServerObservation:
     answers = [answer for chain in chains for answer in chain]
-    serves_address = any(
-        address in (value, *address_hints(value))
-        for chain in chains
-        if chain[-1].outcome is not AnswerKind.REFERRAL
-        for value in chain[-1].values
-    )
-    failed = next((answer for answer in answers if not _is_conclusive(answer)), None)
-    if failed is None and apex is not None and apex.outcome is not AnswerKind.DATA:
-        failed = apex
+    serves_address = any(_has_address(chain[-1], address) for chain in chains)
+    failed = _find_failure(answers, apex)
     ttl_s = max((answer.ttl_s or 0 for answer in answers), default=0) if serves_address else None
     rcode = answers[0].rcode
     if failed is not None:

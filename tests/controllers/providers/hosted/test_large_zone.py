@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from controllers.api.group import ZONE_UNITS
+from controllers.providers.hosted.zoneunit.publisher import PAGE_COUNT_ANNOTATION
 from kube.objects import ObjectKey
 from tests.controllers.providers.hosted.builders import colliding_texts
 from tests.controllers.providers.hosted.harness import TEAM, Harness, item, keys
@@ -95,6 +96,19 @@ async def test_restart_of_a_paged_zone_writes_nothing(env: Harness, large: int) 
     await env.start_manager()
     await env.wait_until_idle()
     assert await env.hosted("zone") == hosted
+    assert await env.pages() == pages
+
+
+@pytest.mark.parametrize("recorded", [None, "3", "-8", "x", "9" * 30])
+async def test_missing_or_invalid_page_count_is_inferred(env: Harness, recorded: str | None) -> None:
+    await published(env, [text(number) for number in range(100)])
+    await env.wait_until_idle()
+    pages = await env.pages()
+    await env.stop("manager")
+    patch = {"metadata": {"annotations": {PAGE_COUNT_ANNOTATION: recorded}}}
+    await env.client.patch_merge(env.hosted_ref, patch, namespace=TEAM, name="zone")
+    await env.start_manager()
+    await env.wait_until_idle()
     assert await env.pages() == pages
 
 
