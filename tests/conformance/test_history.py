@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import base64
 import random
+import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -45,6 +47,7 @@ OLD, NEW = "192.0.2.1", "192.0.2.2"
 def harness(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
     with pytest.MonkeyPatch.context() as patch, start_harness(tmp_path_factory.mktemp("history")) as harness:
         patch.setattr("controllers.core.history.controller.QUIET_S", 0.01)
+        patch.setattr("controllers.core.history.controller.ARCHIVE_PAUSE_S", 0.01)
         patch.setattr("cli.zone.history.CATCH_UP_DELAYS_S", (0, *[0.1] * 600))
         harness.record_history = True
         harness.restart_manager()
@@ -196,6 +199,19 @@ def test_large_history_is_archived_and_survives_an_interrupted_move(
 
 
 @pytest.mark.slow
+def test_changes_wait_after_an_archive_is_written(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
+    case = Scenario(harness)
+    start = case.history().latest
+    monkeypatch.setattr("controllers.core.history.controller.ARCHIVE_PAUSE_S", 600)
+    harness.publish(record_set(OWNER, case.zone, "large", "TXT", secrets.token_urlsafe(2900)))
+    assert case.history().latest == start + 1
+    harness.publish(case.a("small"))
+    with mock.patch("cli.zone.history.CATCH_UP_DELAYS_S", (0, 0.5)):
+        assert not case.history().is_current
+    harness.restart_manager()
+    assert [name for name, *_ in case.changes_after(start)] == ["large", "small"]
+
+
 def test_rollback_past_truncated_or_lost_changes_fails(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("controllers.api.zone_history.MAX_REVISIONS", 2)
     case = Scenario(harness)

@@ -51,6 +51,8 @@ from kube.timestamp import format_micro_time, utc_now
 QUIET_S: Final = 0.3
 """A pause of this length ends a revision."""
 MAX_DELAY_S: Final = 3.0
+ARCHIVE_PAUSE_S: Final = 3.0
+"""The pause after an archive is written. It has up to 512 KiB, and a burst of large changes would rewrite it for each one."""
 SHUTDOWN_S: Final = 1.0
 MAX_PENDING_CHANGES: Final = 20_000
 MAX_SUPERSEDED: Final = 256
@@ -78,12 +80,14 @@ class _ZoneState:
     Attributes:
         stored_version: The ZoneHistory's resourceVersion, if it is known to end where `pending` begins.
         overflows: The number of batches that were dropped from `pending` to bound its size.
+        paused_until: The monotonic time before which nothing is written, except at shutdown.
     """
 
     items: dict[ObjectKey, UnitRecordSet] = field(default_factory=dict)
     pending: list[_Batch] = field(default_factory=list)
     stored_version: str | None = None
     overflows: int = 0
+    paused_until: float = 0.0
 
     def replace_items(
         self, old: Sequence[UnitRecordSet], new: Sequence[UnitRecordSet]
@@ -226,8 +230,10 @@ class HistoryRecorder:
         return zone is not None and is_claim_evicted(claim, zone)
 
     async def _reconcile(self, key: ObjectKey) -> Requeue | None:
-        if pending := self._zones[key].pending:
-            remaining_s = min(pending[-1].closes_at, pending[0].opened_at + MAX_DELAY_S) - time.monotonic()
+        state = self._zones[key]
+        if state.pending:
+            complete_at = min(state.pending[-1].closes_at, state.pending[0].opened_at + MAX_DELAY_S)
+            remaining_s = max(complete_at, state.paused_until) - time.monotonic()
             if remaining_s > 0:
                 return Requeue(remaining_s)
         with suppress(NotFound):  # The namespace was deleted.
@@ -284,6 +290,7 @@ class HistoryRecorder:
             return batches, recent.version
         if len(spec.log) > MAX_RECENT_BYTES:
             await self._write(zone, archive, spec)
+            state.paused_until = time.monotonic() + ARCHIVE_PAUSE_S
             spec = spec.without_log()
         return batches, await self._write(zone, recent, spec)
 
