@@ -63,7 +63,7 @@ from controllers.core.zoneunit.inputs import (
 )
 from controllers.core.zoneunit.move import find_replacement_zone
 from controllers.core.zoneunit.open_updates import UPDATE_DELAY_S, OpenUpdates
-from controllers.core.zoneunit.pacing import StatusShares, choose_share_bytes, postpone_excess
+from controllers.core.zoneunit.pacing import StatusShares, choose_share, postpone_excess
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
     project_record_set,
@@ -138,9 +138,6 @@ MAX_PROVISIONAL_STATUS_DELAY_S: Final = 15.0
 CONFLICT_RETRY_S: Final = 0.2
 REJECTED_RETRY_S: Final = 10.0
 POSTPONED_RETRY_S: Final = 0.2
-REST_FACTOR: Final = 2
-"""How much longer than a reconcile a backlog then waits. The provider and the history need about that long to follow."""
-MAX_REST_S: Final = 2.0
 REPLACEMENT_GRACE: Final = timedelta(seconds=30)
 REPLACEMENT_POLL_S: Final = 5.0
 TIME_SLICE_S: Final = 0.02
@@ -214,7 +211,7 @@ class CoreReconciler:
         # The authority rule needs current inputs. Nothing is awaited between here and marking this zone as being written.
         inputs = self._complete_inputs(inputs, cache)
         composition, batch_wait_s = self._compose_batched(inputs, cache)
-        share_bytes = choose_share_bytes(inputs, cache.edited_at, started)
+        share = choose_share(inputs, cache.postponed, cache.edited_at, started)
         if inputs.zone is not None and _acquires_names(inputs, composition):
             if self._overlaps.has_unseen_write(inputs.zone, is_new=not inputs.units):
                 return Requeue(CONFLICT_RETRY_S)
@@ -224,7 +221,7 @@ class CoreReconciler:
                 inputs, cache.is_crd_terminating = corrected, corrected.is_crd_terminating
                 composition, batch_wait_s = self._compose_batched(inputs, cache)
             is_resting = started < cache.rest_until
-            composition = postpone_excess(inputs, composition, cache.postponed, share_bytes, is_resting=is_resting)
+            composition = postpone_excess(inputs, composition, cache.postponed, share.size_bytes, is_resting=is_resting)
             cache.postponed = composition.postponed
             finalizer_failures = await self._writer.add_finalizers(inputs, composition)
             composition = apply_finalizer_failures(composition, finalizer_failures)
@@ -234,11 +231,11 @@ class CoreReconciler:
             self._overlaps.writing.discard(key)
         written = self._clock()
         removal_failures = await self._writer.remove_finalizers(inputs, composition)
-        status_wait_s = await self._project(inputs, composition, cache, StatusShares(inputs, share_bytes))
+        status_wait_s = await self._project(inputs, composition, cache, StatusShares(inputs, share.size_bytes))
         now = self._clock()
         if composition.postponed and not is_resting:
             # The namespace with the backlog rests instead of the whole zone, so that others need not wait.
-            cache.rest_until = now + min(REST_FACTOR * (now - started), MAX_REST_S)
+            cache.rest_until = now + share.rest_s(now - started)
             self.controller.exclude_from_cooldown(key, now - started)
         else:
             self.controller.exclude_from_cooldown(key, now - written)

@@ -3,14 +3,14 @@
 A zone is reconciled as a whole, so everyone waits for the writes of everyone else. Without a limit, a tenant that changes
 many or large RecordSets at once would delay the other namespaces for as long as the API server needs to store them all.
 The changes beyond its share are *postponed*: their items, finalizers and statuses wait for a later reconcile.
-The Zone's own namespace has no limit. Shares are smaller while several namespaces edit the zone.
+The Zone's own namespace has no limit. Shares are smaller while a namespace without a backlog edits the zone too.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import accumulate, takewhile
 from typing import Final
 
@@ -34,8 +34,7 @@ MIN_CHANGE_BYTES: Final = 4 * 1024
 """The least that a change counts, because even a small one takes several requests."""
 MAX_DYNAMIC_BYTES: Final = 1024 * 1024
 """The size up to which dynamic updates stay together. There must be a limit, because a tenant can set their label itself."""
-CONTENDED_SHARE_BYTES: Final = SHARE_BYTES // 4
-"""The share while another namespace is editing too. Its change must pass through several controllers behind each share."""
+MAX_REST_S: Final = 2.0
 ACTIVE_FOR_S: Final = 5.0
 """How long a namespace counts as editing after its last change."""
 STATUSES_PER_CHANGE: Final = 2
@@ -44,14 +43,39 @@ MAX_WITHDRAWAL_STATUSES: Final = 8
 """The statuses of RecordWithdrawals that one reconcile writes. One edit can outdate those of a whole zone."""
 
 
-def choose_share_bytes(inputs: ZoneInputs, edited_at: dict[str, float], now: float) -> int:
-    """Return each namespace's share of this reconcile. Updates `edited_at`, the time of each one's last change."""
+@dataclass(frozen=True, slots=True)
+class Share:
+    """What a namespace may change in one reconcile, and how much longer than that reconcile its backlog then rests."""
+
+    size_bytes: int
+    rest_factor: float
+
+    def rest_s(self, reconcile_s: float) -> float:
+        return min(self.rest_factor * reconcile_s, MAX_REST_S)
+
+
+FULL_SHARE: Final = Share(SHARE_BYTES, rest_factor=2)
+"""The provider and the history need about that long to follow."""
+YIELDING_SHARE: Final = Share(SHARE_BYTES // 4, rest_factor=6)
+"""This leaves them idle for some of the time, because another namespace's edit waits for each of them in turn."""
+
+
+def choose_share(inputs: ZoneInputs, waiting: Sequence[ObjectKey], edited_at: dict[str, float], now: float) -> Share:
+    """Return each namespace's share of this reconcile. Updates `edited_at`, the time of each one's last change.
+
+    `waiting` lists the postponed changes. Namespaces that all have a backlog gain nothing by yielding to each other.
+    """
+    postponed = frozenset(waiting)
+    backlogged = set()
     for claim in inputs.record_sets:
         if claim.status.observed_generation != claim.meta.generation:
             edited_at[inputs.tenant_of(claim)] = now
+        if claim.key in postponed:
+            backlogged.add(inputs.tenant_of(claim))
     for tenant in [tenant for tenant, at in edited_at.items() if now - at >= ACTIVE_FOR_S]:
         del edited_at[tenant]
-    return CONTENDED_SHARE_BYTES if len(edited_at) > 1 else SHARE_BYTES
+    is_shared = len(edited_at) > 1
+    return YIELDING_SHARE if is_shared and not backlogged.issuperset(edited_at) else FULL_SHARE
 
 
 def postpone_excess(

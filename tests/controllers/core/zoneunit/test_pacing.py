@@ -16,13 +16,14 @@ from controllers.core.zoneunit.compose import Composition, compose
 from controllers.core.zoneunit.inputs import ZoneInputs
 from controllers.core.zoneunit.pacing import (
     ACTIVE_FOR_S,
-    CONTENDED_SHARE_BYTES,
+    FULL_SHARE,
     MAX_DYNAMIC_BYTES,
     MAX_WITHDRAWAL_STATUSES,
     MIN_CHANGE_BYTES,
     SHARE_BYTES,
+    YIELDING_SHARE,
     StatusShares,
-    choose_share_bytes,
+    choose_share,
     postpone_excess,
 )
 from kube.objects import ObjectKey
@@ -81,22 +82,32 @@ def test_share_is_smaller_while_another_namespace_edits(namespace: str) -> None:
     alone = given(burst(SHARE), stored())
     together = given([*burst(SHARE), *burst(1, namespace)], stored())
     edited_at: dict[str, float] = {}
-    assert choose_share_bytes(alone, edited_at, 0.0) == SHARE_BYTES
-    assert choose_share_bytes(together, edited_at, 1.0) == CONTENDED_SHARE_BYTES
-    assert choose_share_bytes(alone, edited_at, ACTIVE_FOR_S) == CONTENDED_SHARE_BYTES
-    assert choose_share_bytes(alone, edited_at, 1.0 + ACTIVE_FOR_S) == SHARE_BYTES
+    assert choose_share(alone, (), edited_at, 0.0) is FULL_SHARE
+    assert choose_share(together, (), edited_at, 1.0) is YIELDING_SHARE
+    assert choose_share(alone, (), edited_at, ACTIVE_FOR_S) is YIELDING_SHARE
+    assert choose_share(alone, (), edited_at, 1.0 + ACTIVE_FOR_S) is FULL_SHARE
+
+
+def test_namespaces_with_backlogs_do_not_yield_to_each_other() -> None:
+    claims = [*burst(2 * SHARE), *burst(4 * SHARE, "other")[2 * SHARE :]]
+    zone_inputs = given(claims, stored())
+    waiting = pace(zone_inputs).postponed
+    assert choose_share(zone_inputs, waiting, {}, 0.0) is FULL_SHARE
+    assert choose_share(given([*claims, *burst(1, "team")], stored()), waiting, {}, 0.0) is YIELDING_SHARE
 
 
 def test_record_set_that_was_not_edited_leaves_the_share_alone() -> None:
     idle = replace(OTHER, status=RecordSetStatus(observed_generation=1))
-    assert choose_share_bytes(given([*burst(1), idle], stored()), {}, 0.0) == SHARE_BYTES
+    assert choose_share(given([*burst(1), idle], stored()), (), {}, 0.0) is FULL_SHARE
 
 
 def test_smaller_share_limits_changes_and_statuses() -> None:
     claims = burst(SHARE)
     zone_inputs = given(claims, stored())
-    assert changed(postpone_excess(zone_inputs, compose(zone_inputs), (), CONTENDED_SHARE_BYTES)) == keys(claims[:6])
-    assert sum(map(StatusShares(zone_inputs, CONTENDED_SHARE_BYTES).try_acquire, claims)) == 12
+    assert changed(postpone_excess(zone_inputs, compose(zone_inputs), (), YIELDING_SHARE.size_bytes)) == keys(
+        claims[:6]
+    )
+    assert sum(map(StatusShares(zone_inputs, YIELDING_SHARE.size_bytes).try_acquire, claims)) == 12
 
 
 def test_oversized_part_takes_several_changes_at_once() -> None:
