@@ -5,6 +5,7 @@ Informers replace objects and never mutate them, so an identical object is known
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -109,6 +110,7 @@ class CompositionCache:
     is_crd_terminating: bool = False
     postponed: tuple[ObjectKey, ...] = ()
     rest_until: float = 0.0
+    part_0_written_at: float = -math.inf
     edited_at: dict[str, float] = field(default_factory=dict)
     stale_results: dict[ObjectKey, StaleResult] = field(default_factory=dict)
     _is_recovered: bool = False

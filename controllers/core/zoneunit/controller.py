@@ -63,7 +63,13 @@ from controllers.core.zoneunit.inputs import (
 )
 from controllers.core.zoneunit.move import find_replacement_zone
 from controllers.core.zoneunit.open_updates import UPDATE_DELAY_S, OpenUpdates
-from controllers.core.zoneunit.pacing import StatusShares, choose_share, postpone_excess
+from controllers.core.zoneunit.pacing import (
+    StatusShares,
+    changes_part_0,
+    choose_share,
+    postpone_excess,
+    postpone_registrations,
+)
 from controllers.core.zoneunit.projection import (
     ProjectedStatus,
     project_record_set,
@@ -223,6 +229,7 @@ class CoreReconciler:
             is_resting = started < cache.rest_until
             composition = postpone_excess(inputs, composition, cache.postponed, share.size_bytes, is_resting=is_resting)
             cache.postponed = composition.postponed
+            composition, registration_wait_s = postpone_registrations(composition, cache.part_0_written_at, started)
             finalizer_failures = await self._writer.add_finalizers(inputs, composition)
             composition = apply_finalizer_failures(composition, finalizer_failures)
             if write_failures := await self._writer.write_zone_units(inputs, composition):
@@ -230,6 +237,8 @@ class CoreReconciler:
         finally:
             self._overlaps.writing.discard(key)
         written = self._clock()
+        if changes_part_0(composition):
+            cache.part_0_written_at = written
         removal_failures = await self._writer.remove_finalizers(inputs, composition)
         status_wait_s = await self._project(inputs, composition, cache, StatusShares(inputs, share.size_bytes))
         now = self._clock()
@@ -242,6 +251,7 @@ class CoreReconciler:
         self._prune_cache(inputs, cache)
         return _requeue_at_earliest(
             batch_wait_s,
+            registration_wait_s,
             status_wait_s,
             max(cache.rest_until - now, POSTPONED_RETRY_S) if composition.postponed else 0.0,
             REPLACEMENT_POLL_S if composition.held or inputs.is_crd_terminating else 0.0,

@@ -19,7 +19,7 @@ from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalSpec, WithdrawalCondition
 from controllers.api.update_key import DYNAMIC_LABEL
 from controllers.api.zone import Zone
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitSpec
 from controllers.core.declaration.eviction import is_claim_evicted
 from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.inputs import ZoneInputs
@@ -41,6 +41,8 @@ STATUSES_PER_CHANGE: Final = 2
 """A change usually causes a provisional status and a final one."""
 MAX_WITHDRAWAL_STATUSES: Final = 8
 """The statuses of RecordWithdrawals that one reconcile writes. One edit can outdate those of a whole zone."""
+WITHDRAWALS_PER_SECOND_OF_PAUSE: Final = 32
+"""Part 0 has every withdrawal. With 200 of them, a write takes a busy API server a second, and the zone waits for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +123,41 @@ def postpone_excess(
         needs_finalizer=composition.needs_finalizer - skipped.difference(composition.current.items),
         postponed=tuple(postponed),
     )
+
+
+def postpone_registrations(composition: Composition, written_at: float, now: float) -> tuple[Composition, float]:
+    """Keep a large part 0 as it is, if it would only gain withdrawals or list new parts and was written recently.
+
+    No DNS change depends on those. Also return the seconds until they are due, or 0 if nothing is postponed.
+    """
+    stored = _stored_part_0(composition)
+    if stored is None or composition.parts is None or 0 not in composition.parts:
+        return composition, 0.0
+    pause_s = len(stored.withdrawals) // WITHDRAWALS_PER_SECOND_OF_PAUSE
+    remaining_s = written_at + pause_s - now
+    if remaining_s <= 0 or not _only_registers(stored, composition.parts[0]):
+        return composition, 0.0
+    return replace(composition, parts={**composition.parts, 0: stored}), remaining_s
+
+
+def changes_part_0(composition: Composition) -> bool:
+    desired = (composition.parts or {}).get(0)
+    return desired is not None and desired != _stored_part_0(composition)
+
+
+def _stored_part_0(composition: Composition) -> ZoneUnitSpec | None:
+    return next((unit.spec for unit in composition.current.units if unit.spec.part == 0), None)
+
+
+def _only_registers(stored: ZoneUnitSpec, desired: ZoneUnitSpec) -> bool:
+    """Return whether `desired` has additional withdrawals or parts, and no other change."""
+    if desired == stored:
+        return False
+    withdrawals = {item.key: item for item in desired.withdrawals}
+    keeps_withdrawals = all(withdrawals.get(item.key) == item for item in stored.withdrawals)
+    keeps_parts = set(stored.parts) <= set(desired.parts)
+    without_additions = desired.model_copy(update={"withdrawals": stored.withdrawals, "parts": stored.parts})
+    return keeps_withdrawals and keeps_parts and without_additions == stored
 
 
 class StatusShares:

@@ -23,11 +23,14 @@ from controllers.core.zoneunit.pacing import (
     SHARE_BYTES,
     YIELDING_SHARE,
     StatusShares,
+    changes_part_0,
     choose_share,
     postpone_excess,
+    postpone_registrations,
 )
 from kube.objects import ObjectKey
 from tests.controllers.core.build import TYPES, condition, deleting, inputs, provider, record_set, unit, units, zone
+from tests.controllers.core.withdrawal import build as withdrawals
 from tests.controllers.core.withdrawal.build import withdrawal
 
 SHARE = SHARE_BYTES // MIN_CHANGE_BYTES
@@ -272,3 +275,40 @@ def test_empty_part_stays_while_part_0_lists_it() -> None:
     assert paced.parts is not None
     assert 2 in paced.parts[0].parts
     assert paced.parts.keys() >= set(paced.parts[0].parts)
+
+
+def with_withdrawals(count: int, *claims: RecordSet, current: Sequence[ZoneUnit] = ()) -> Composition:
+    listed = [withdrawal(f"w{number:03}", f"w{number:03}") for number in range(count)]
+    return compose(replace(withdrawals.inputs(*listed, units=current), record_sets=claims))
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "claims", "now", "wait_s"),
+    [
+        pytest.param(64, 65, [], 100.5, 1.5, id="added"),
+        pytest.param(64, 65, [], 102.0, 0.0, id="due"),
+        pytest.param(31, 32, [], 100.0, 0.0, id="small part"),
+        pytest.param(64, 63, [], 100.5, 0.0, id="removed"),
+        pytest.param(64, 65, [record_set("www")], 100.5, 1.5, id="with a record in another part"),
+    ],
+)
+def test_additions_to_a_large_part_0_are_written_together(
+    before: int, after: int, claims: list[RecordSet], now: float, wait_s: float
+) -> None:
+    composition = with_withdrawals(after, *claims, current=units(with_withdrawals(before)))
+    paced, remaining_s = postpone_registrations(composition, 100.0, now)
+    assert remaining_s == wait_s
+    assert changes_part_0(paced) is (wait_s == 0)
+    assert changed(paced) == keys(claims)
+
+
+def test_unchanged_part_0_is_not_waited_for() -> None:
+    composition = with_withdrawals(64, current=units(with_withdrawals(64)))
+    assert postpone_registrations(composition, 100.0, 100.0) == (composition, 0.0)
+
+
+def test_edit_of_a_record_in_part_0_is_not_postponed() -> None:
+    current = units(with_withdrawals(64, record_set("www"), current=units(with_withdrawals(0, record_set("www")))))
+    composition = with_withdrawals(65, record_set("www", metadata={"generation": 2}, ttl=60), current=current)
+    assert len(current) == 1
+    assert postpone_registrations(composition, 100.0, 100.0) == (composition, 0.0)
