@@ -212,7 +212,9 @@ def many_records(tenants: Tenants) -> None:
     ]
     for record in records:
         tenants.attacker.create(record)
-    tenants.attacker.wait_for(records[-1], "Programmed")
+    # The burst yields to the victim's edits, so it can take longer than one wait allows.
+    for record in records[19::20]:
+        tenants.attacker.wait_for(record, "Programmed")
 
 
 ATTACKS: Final = (
