@@ -165,6 +165,12 @@ class _AbortingConnector(aiohttp.TCPConnector):
     A graceful TLS shutdown waits for the peer, so the socket could outlive the session and its event loop.
     """
 
+    async def _create_connection(self, *args: Any, **kwargs: Any) -> ResponseHandler:
+        protocol = await super()._create_connection(*args, **kwargs)
+        if self.closed:  # The session was closed during the handshake.
+            protocol.abort()
+        return protocol
+
     def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
         if (should_close or protocol.should_close) and protocol.transport is not None and protocol.is_connected():
             protocol.transport.abort()

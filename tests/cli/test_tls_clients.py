@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
+import socket
 import socketserver
 import ssl
 from collections.abc import Awaitable, Callable
@@ -111,3 +112,28 @@ async def test_client_sends_a_request_only_to_a_trusted_server(
             await asyncio.to_thread(server.shutdown)
             await serving
     assert bool(received) == trusted
+
+
+async def test_connection_is_aborted_if_its_client_closed_during_the_handshake(tmp_path: Path) -> None:
+    """A graceful shutdown waits for the peer, so the socket would outlive the event loop of a failed command."""
+    authority, pair = CertificateAuthority(), KeyPairFiles(tmp_path)
+    authority.write(pair, 2, "127.0.0.1")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pair.certificate, pair.key)
+    (ca := tmp_path / "ca.crt").write_bytes(authority.pem)
+
+    def shake_hands_and_read(plain: socket.socket) -> bytes:
+        plain.settimeout(60)
+        with context.wrap_socket(plain, server_side=True, suppress_ragged_eofs=False) as connection:
+            return connection.recv(1)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(60)
+        async with connect(write_kubeconfig(f"127.0.0.1:{listener.getsockname()[1]}", ca)) as client:
+            request = asyncio.create_task(client.list(ZONES))
+            accepted, _ = await asyncio.to_thread(listener.accept)
+        # After a close_notify alert, `recv` would return no data instead.
+        with pytest.raises((ssl.SSLEOFError, ConnectionError)):
+            await asyncio.to_thread(shake_hands_and_read, accepted)
+        with pytest.raises(Unavailable):
+            await request
