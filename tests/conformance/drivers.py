@@ -7,7 +7,7 @@ import re
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, AsyncExitStack, contextmanager
+from contextlib import AbstractContextManager, AsyncExitStack, contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -386,7 +386,7 @@ class ExternalDriver(NameServerDriver):
         self._socket.bind(("127.0.0.1", 0))
         self._port = self._socket.getsockname()[1]
         loop = asyncio.get_running_loop()
-        loop.add_reader(self._socket, self._answer)
+        loop.add_reader(self._socket, self._answer_all)
         stack.callback(loop.remove_reader, self._socket)
         return enable_external(ExternalConfig(queries_per_s=10_000.0))
 
@@ -430,8 +430,13 @@ class ExternalDriver(NameServerDriver):
     def _enclosing_zone(self, name: dns.name.Name) -> dns.zone.Zone | None:
         return next((zone for domain, zone in self._zones.items() if f".{name}".lower().endswith(f".{domain}.")), None)
 
-    def _answer(self) -> None:
-        wire, peer = self._socket.recvfrom(65535)
+    def _answer_all(self) -> None:
+        # The controllers share this event loop. With one answer in each iteration, the last queries would time out.
+        with suppress(BlockingIOError):
+            while True:
+                self._answer(*self._socket.recvfrom(65535, socket.MSG_DONTWAIT))
+
+    def _answer(self, wire: bytes, peer: tuple[str, int]) -> None:
         reply = dns.message.make_response(dns.message.from_wire(wire))
         (question,) = reply.question
         zone = self._enclosing_zone(question.name)
