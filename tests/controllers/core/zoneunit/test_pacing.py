@@ -312,3 +312,16 @@ def test_edit_of_a_record_in_part_0_is_not_postponed() -> None:
     composition = with_withdrawals(65, record_set("www", metadata={"generation": 2}, ttl=60), current=current)
     assert len(current) == 1
     assert postpone_registrations(composition, 100.0, 100.0) == (composition, 0.0)
+
+
+@pytest.mark.parametrize(("listed", "wait_s"), [((1, 2), 2.0), ((), 0.0)], ids=["added", "removed"])
+def test_only_additions_to_the_list_of_parts_wait(listed: tuple[int, ...], wait_s: float) -> None:
+    """Providers would take a part that is deleted but still listed for lost."""
+    (main,) = units(with_withdrawals(64))
+    composition = with_withdrawals(64, current=[unit(main.spec.model_copy(update={"parts": (1,)}))])
+    desired = replace(composition, parts={0: main.spec.model_copy(update={"parts": listed})})
+    assert postpone_registrations(desired, 100.0, 100.0)[1] == wait_s
+
+
+def test_yielding_backlog_rests_longer_up_to_a_limit() -> None:
+    assert (FULL_SHARE.rest_s(0.25), YIELDING_SHARE.rest_s(0.25), YIELDING_SHARE.rest_s(1.0)) == (0.5, 1.5, 2.0)
