@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -230,15 +230,10 @@ class CoreReconciler:
             composition = postpone_excess(inputs, composition, cache.postponed, share.size_bytes, is_resting=is_resting)
             cache.postponed = composition.postponed
             composition, registration_wait_s = postpone_registrations(composition, cache.part_0_written_at, started)
-            finalizer_failures = await self._writer.add_finalizers(inputs, composition)
-            composition = apply_finalizer_failures(composition, finalizer_failures)
-            if write_failures := await self._writer.write_zone_units(inputs, composition):
-                composition = apply_write_failures(composition, write_failures)
+            composition, finalizer_failures = await self._write_units(inputs, composition, cache)
         finally:
             self._overlaps.writing.discard(key)
         written = self._clock()
-        if changes_part_0(composition):
-            cache.part_0_written_at = written
         removal_failures = await self._writer.remove_finalizers(inputs, composition)
         status_wait_s = await self._project(inputs, composition, cache, StatusShares(inputs, share.size_bytes))
         now = self._clock()
@@ -257,6 +252,18 @@ class CoreReconciler:
             REPLACEMENT_POLL_S if composition.held or inputs.is_crd_terminating else 0.0,
             *map(_finalizer_retry_s, (*finalizer_failures.values(), *removal_failures.values())),
         )
+
+    async def _write_units(
+        self, inputs: ZoneInputs, composition: Composition, cache: CompositionCache
+    ) -> tuple[Composition, Mapping[ObjectKey, str]]:
+        """Add finalizers and write the ZoneUnits. Return what was stored, and the finalizers that could not be added."""
+        finalizer_failures = await self._writer.add_finalizers(inputs, composition)
+        composition = apply_finalizer_failures(composition, finalizer_failures)
+        if write_failures := await self._writer.write_zone_units(inputs, composition):
+            composition = apply_write_failures(composition, write_failures)
+        if changes_part_0(composition):
+            cache.part_0_written_at = self._clock()
+        return composition, finalizer_failures
 
     def _complete_inputs(self, inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
         """Add the inputs that `gather` does not read: conversion results, the replacement Zone and the time."""
@@ -403,10 +410,8 @@ class CoreReconciler:
         status: ZoneStatus | RecordSetStatus,
         before: ClaimStatus,
         provider: Provider | None,
-    ) -> ZoneStatus | RecordSetStatus:
-        """Write a status and return what was stored. If admission rejects it, retry without provider-specific
-        content.
-        """
+    ) -> ClaimStatus:
+        """Write a status and return what is stored. If admission rejects it, retry without provider-specific content."""
         key = (ref.kind, meta.key)
 
         def cache_key() -> object:
@@ -415,19 +420,20 @@ class CoreReconciler:
         error = self._rejections.get(key, cache_key)
         if error is None:
             try:
-                await self._writer.write_status(ref, meta, status)
+                is_written = await self._writer.write_status(ref, meta, status)
             except Invalid as rejection:
                 error = rejection
                 self._rejections.record(key, cache_key(), rejection)
             else:
-                return status
+                return status if is_written else before
         reasons = ZONE_REASONS if ref is ZONES else RECORD_SET_REASONS
         fallback = strip_provider_status(status, reasons, error.message, before.conditions)
         if fallback == status:
             raise error
-        if fallback != before:
-            await self._writer.write_status(ref, meta, fallback)
-        return fallback
+        if fallback == before:
+            return before
+        is_written = await self._writer.write_status(ref, meta, fallback)
+        return fallback if is_written else before
 
     def _register_watches(self) -> None:
         informers, watches = self._informers, self._watches

@@ -197,8 +197,8 @@ class ZoneUnitWriter:
         await self._forward_reconcile_request(inputs)
         return failures
 
-    async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> None:
-        """Replace an object's status. Ignore a deleted or edited object, and raise Conflict if it was recreated."""
+    async def write_status(self, ref: ResourceRef, meta: ObjectMeta, status: Model) -> bool:
+        """Replace an object's status. Return False if it was deleted or edited, and raise Conflict if it was recreated."""
         operations: list[PatchOperation] = [
             {"op": "test", "path": "/metadata/uid", "value": meta.uid},
             # A request of a former leader can arrive late. It must not replace the status of a later generation.
@@ -211,7 +211,7 @@ class ZoneUnitWriter:
                 ref, operations, name=meta.name, namespace=meta.namespace, subresource="status"
             )
         except NotFound:
-            return
+            return False
         except Invalid as error:
             if error.causes:
                 raise
@@ -223,6 +223,8 @@ class ZoneUnitWriter:
             # An edit causes another reconcile, so it need not fail this one, which other namespaces share.
             if latest.generation == meta.generation:
                 raise
+            return False
+        return True
 
     async def _prune_part(self, zone: ObjectKey, unit: ZoneUnit, composition: Composition) -> None:
         """Remove an unneeded part. It is emptied in one reconcile and deleted in the next, as admission requires."""

@@ -31,6 +31,7 @@ from controllers.api.record_set import parse_record_set
 from controllers.api.zone import parse_zone
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
+from controllers.core.zoneunit.compose import Composition
 from controllers.core.zoneunit.controller import (
     CONFLICT_RETRY_S,
     POSTPONED_RETRY_S,
@@ -367,6 +368,7 @@ async def test_status_is_not_written_to_a_later_generation(harness: Harness) -> 
     await harness.reconcile_at(PROVISIONAL_STATUS_DELAY_S)
 
     assert not await harness.has_status(RECORD_SETS, CLAIM)
+    assert harness.recorder.reported == []
 
 
 async def test_status_rejection_without_causes_is_not_treated_as_a_conflict(
@@ -646,8 +648,18 @@ async def _is_served(client: Client, ref: ResourceRef) -> bool:
     return True
 
 
+@pytest.mark.parametrize(
+    ("is_owner_editing", "steps"),
+    [
+        # The second reconcile ends at 1.5 and starts a rest of one second, which the third must not extend.
+        (False, [(1.0, "abc"), (2.0, "abc"), (2.5, "abcde")]),
+        # The owner's edit at 1.0 reduces the share and lengthens the rest, until that edit is five seconds old.
+        (True, [(1.0, "a"), (3.0, "a"), (3.5, "ab"), (7.0, "abcde")]),
+    ],
+    ids=["alone", "yielding"],
+)
 async def test_tenant_with_a_backlog_rests_between_its_shares(
-    harness: Harness, monkeypatch: pytest.MonkeyPatch
+    harness: Harness, monkeypatch: pytest.MonkeyPatch, is_owner_editing: bool, steps: list[tuple[float, str]]
 ) -> None:
     write_zone_units = ZoneUnitWriter.write_zone_units
 
@@ -667,7 +679,7 @@ async def test_tenant_with_a_backlog_rests_between_its_shares(
             for each in objects:
                 await harness.until_seen(ref, ObjectKey.parse(each), each["metadata"]["resourceVersion"])
         names = sorted(item["name"] for each in parts for item in each["spec"].get("recordSets", ()))
-        assert [each["metadata"]["name"] for each in claims if each["metadata"].get("finalizers")] == names
+        assert sorted(each["metadata"]["name"] for each in claims if each["metadata"].get("finalizers")) == names
         return names
 
     monkeypatch.setattr(ZoneUnitWriter, "write_zone_units", take_half_a_second)
@@ -684,10 +696,33 @@ async def test_tenant_with_a_backlog_rests_between_its_shares(
         await harness.create(RECORD_SETS, ObjectKey("busy", name), {**spec, "name": name, "ttl": 60})
     assert await stored_names() == []
 
-    # The second reconcile ends at 1.5 and starts a rest of one second, which the third must not extend.
-    for at_s, expected in ((1.0, "abc"), (2.0, "abc"), (2.5, "abcde")):
+    owned = []
+    if is_owner_editing:
+        await harness.create(RECORD_SETS, CLAIM, WWW)
+        owned.append(CLAIM.name)
+
+    for at_s, expected in steps:
         assert await harness.reconcile_at(at_s) is not None
-        assert await stored_names() == list(expected)
+        assert await stored_names() == [*expected, *owned]
+        if is_owner_editing:
+            # The edit ends with its first status.
+            status = {"status": {"observedGeneration": 1}}
+            await harness.client.patch_merge(RECORD_SETS, status, **CLAIM._asdict(), subresource="status")
+            await stored_names()
+
+
+async def test_registrations_wait_from_the_last_write_of_part_0(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    written_at: list[float] = []
+
+    def record(composition: Composition, at: float, now: float) -> tuple[Composition, float]:
+        written_at.append(at)
+        return composition, 0.0
+
+    monkeypatch.setattr("controllers.core.zoneunit.controller.postpone_registrations", record)
+    await create_text_zone(harness, 0)
+    assert written_at[-1] == 1000 + PROVISIONAL_STATUS_DELAY_S < harness.now
 
 
 async def prepare_stale_part(harness: Harness) -> None:
