@@ -25,7 +25,7 @@ from tools.chart import CHART
 from tools.polling import poll_until
 from tools.process import ROOT
 
-FILES: Final = ("installation", "doctor", "upgrade", "faults", "isolation", "boot", "uninstall")
+FILES: Final = ("installation", "doctor", "upgrade", "faults", "isolation", "boot", "sidecars", "uninstall")
 """The test files in the order in which they run. They share one release, which the last one removes."""
 TARGETS: Final = ("server", "manager")
 OUTPUT: Final = ROOT / "build" / "pods"

@@ -33,6 +33,8 @@ class Product:
         """The command that stands for `dns-api`."""
         self.fork = True
         """Set to False to start a new interpreter, which has its own hash seed."""
+        self.banner = ""
+        """What the process printed until it was ready."""
         self._options = tuple(options)
         self._process: subprocess.Popen[str] | ForkedCommand | None = None
 
@@ -64,7 +66,9 @@ class Product:
 
     def start(self) -> None:
         """Start the process and wait for readiness."""
-        assert self.launch().until(READY, START_S), f"the product did not start: {self.log.read_text()}"
+        output = self.launch()
+        assert output.until(READY, START_S), f"the product did not start: {self.log.read_text()}"
+        self.banner = output.text
 
     def kill(self) -> None:
         """Stop the process with SIGKILL."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -18,6 +19,8 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from tests.cli.command import run_process
+from tests.cli.console.test_admin import confirm
+from tests.cli.console.test_server import sign_in
 from tests.controllers.providers.rfc2136.servers import ALGORITHM, HOST, KEY_NAME, SECRET, Bind
 from tests.controllers.providers.route53 import harness as route53
 from tests.controllers.providers.webhook.services import FakeWebhook, Service
@@ -170,6 +173,22 @@ def test_zone_is_migrated_imported_and_edited(up: Installation, kind: str) -> No
     assert not any(each[1] == "MX" for each in backend.records(domain))
     if kind == "rfc2136":
         up.run("verify", domain, "--server", server)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["rfc2136", "webhook"])
+async def test_zone_is_connected_and_edited_in_the_console(up: Installation, kind: str) -> None:
+    domain, backend = f"console-{kind}.test", up.bind if kind == "rfc2136" else up.webhook
+    path = f"/zones/default/{domain}"
+    backend.add_zone(domain)
+    (url,) = re.findall(r"console +(http\S+)", up.product.banner)
+    async with sign_in(url) as session:
+        assert (await session.send("/zones/new", {"zone": domain, "class": kind}))[0] == 200
+        await confirm(session, f"{path}/record", {"name": "www", "type": "A", "values": "192.0.2.7"})
+        await asyncio.to_thread(poll_until, lambda: up.addresses(backend, f"www.{domain}") == {"192.0.2.7"}, "www")
+        for page in ("", "/settings", "/history", "/keys", "/sources"):
+            status, text = await session.send(path + page)
+            assert status == 200, text
 
 
 @pytest.mark.slow
