@@ -343,6 +343,11 @@ class Operations(ActionMachine):
         zone = self.zone.adopt(writer, key) if adopt else self.zone
         if zone != self.zone:
             self.adopted.add(key)
+        is_foreign = key in zone.served and key not in zone.keys_of(writer)
+        if is_foreign and wanted and lowercase_targets(key, wanted) == lowercase_targets(key, zone.served[key]):
+            assert rcode in ("NOERROR", "REFUSED"), "another spelling of another writer's records has no effect"
+            return
+
         if key in GLUE and key not in zone.keys_of(writer):
             expected = None
         elif wanted:

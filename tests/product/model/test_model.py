@@ -124,6 +124,16 @@ def test_updates_adopt_records_and_keep_their_case() -> None:
         steps.check_everything()
 
 
+@pytest.mark.parametrize("replace", [True, False])
+def test_another_spelling_of_a_foreign_record_changes_nothing(replace: bool) -> None:
+    key, mail = Key("@", "MX"), RRset(300, frozenset({"20 ASPMX.L.EXAMPLE.COM."}))
+    with closing(Script()) as steps:
+        steps.create_zone({key: mail})
+        steps.update_add(Change(OWNER, key, mail), replace=replace)
+        steps.check_everything()
+        assert steps.zone.served[key].values == {"20 aspmx.l.example.com."}
+
+
 def test_routing_in_a_signed_zone() -> None:
     with closing(Script()) as steps:
         steps.create_zone({HOME: ADDRESS})

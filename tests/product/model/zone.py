@@ -208,5 +208,8 @@ def apply_update(records: Records, key: Key, *, delete: bool, add: RRset | None)
     if add is None or is_ignored:
         return result
     kept = result[key].values if key in result and key.type != "CNAME" else frozenset()
+    # A record that differs only in the case of its target is the same record, in a new spelling.
+    added = lowercase_targets(key, add).values
+    kept = frozenset(value for value in kept if key.type == "TXT" or value.lower() not in added)
     result[key] = RRset(add.ttl, add.values | kept)
     return result
