@@ -343,8 +343,7 @@ class Operations(ActionMachine):
         zone = self.zone.adopt(writer, key) if adopt else self.zone
         if zone != self.zone:
             self.adopted.add(key)
-        is_foreign = key in zone.served and key not in zone.keys_of(writer)
-        if is_foreign and wanted and lowercase_targets(key, wanted) == lowercase_targets(key, zone.served[key]):
+        if wanted and zone.serves(key, wanted) and key not in zone.keys_of(writer):
             assert rcode in ("NOERROR", "REFUSED"), "another spelling of another writer's records has no effect"
             return
 
@@ -402,7 +401,7 @@ class Operations(ActionMachine):
         """Import the zone from its former server, where the records and the serial have changed."""
         stored = {key: lowercase_targets(key, rrset) for key, rrset in {**GLUE, **records}.items()}
         expected = self.zone.import_records(stored, prune=prune)
-        is_complete = stored.items() <= expected.served.items()
+        is_complete = all(expected.serves(key, rrset) for key, rrset in stored.items())
         result = self._import(records, *(["--prune"] if prune else []))
         assert result.code == (0 if is_complete else EXIT_SKIPPED), result
         checks.assert_served(self.up, expected)

@@ -134,6 +134,15 @@ def test_another_spelling_of_a_foreign_record_changes_nothing(replace: bool) -> 
         assert steps.zone.served[key].values == {"20 aspmx.l.example.com."}
 
 
+def test_import_keeps_the_spelling_of_a_dynamic_update() -> None:
+    key = Key("cdn", "CNAME")
+    with closing(Script()) as steps:
+        steps.create_zone({HOME: ADDRESS})
+        steps.update_add(Change(OWNER, key, TARGET), replace=False)
+        steps.import_again({key: TARGET}, prune=False)
+        assert steps.zone.served[key] == TARGET
+
+
 def test_routing_in_a_signed_zone() -> None:
     with closing(Script()) as steps:
         steps.create_zone({HOME: ADDRESS})

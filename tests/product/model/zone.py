@@ -90,6 +90,10 @@ class Zone:
     def served(self) -> Records:
         return {**GLUE, **self.declared}
 
+    def serves(self, key: Key, rrset: RRset) -> bool:
+        """Return whether the zone has exactly these records, in any spelling of their targets."""
+        return key in self.served and lowercase_targets(key, self.served[key]) == lowercase_targets(key, rrset)
+
     def keys_of(self, writer: Writer) -> list[Key]:
         return sorted(key for key, entry in self.entries.items() if entry.writer == writer)
 
@@ -186,7 +190,7 @@ class Zone:
         writer, zone = Writer(OWNER, Via.HAND), self
         if prune:
             zone = zone.remove(writer, [key for key in self.keys_of(writer) if key not in records])
-        changed = {key: Entry(rrset, writer) for key, rrset in records.items() if self.served.get(key) != rrset}
+        changed = {key: Entry(rrset, writer) for key, rrset in records.items() if not self.serves(key, rrset)}
         return zone.put_if_possible(changed)
 
     def roll_back(self, earlier: Zone, skipped: Collection[Key] = ()) -> Zone:
