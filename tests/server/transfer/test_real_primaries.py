@@ -43,6 +43,7 @@ async def test_ixfr_from_primary_propagates_through_two_secondaries(kind: str, t
         run_server(secondary_config(tmp_path, next_port, port)) as next_server,
     ):
         await wait_for_serial(port, ZONE, zone.serial)
+        await wait_for_serial(next_port, ZONE, zone.serial)
         for _ in range(5):
             zone.edit()
             zone.write(daemon.zone_file)
