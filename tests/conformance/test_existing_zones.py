@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from controllers.providers.shared.lifecycle.protocol import Intervals
 from controllers.providers.webhook.zone import Sightings
 from tests.conformance.drivers import Object, rrset
 from tests.conformance.existing_zones import ExistingZoneDriver, Rfc2136Driver, WebhookDriver
@@ -112,6 +113,16 @@ def test_change_without_a_response_is_settled_by_reading(
     driver.disconnect_next_batch(applied=applied)
     case.publish(www)
     assert case.lookup("www") == rrset("A", OLD)
+    case.remove(www)
+    assert not case.lookup("www")
+
+
+@both
+def test_deletion_does_not_wait_for_requests_that_took_effect(case: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
+    """An ACME client deletes its challenge seconds after it has created it."""
+    monkeypatch.setattr(Intervals, "grace_s", property(lambda _: 3600.0, lambda *_: None))
+    case.publish(case.zone, case.a("www", OLD))
+    case.publish(www := case.a("www", NEW))
     case.remove(www)
     assert not case.lookup("www")
 

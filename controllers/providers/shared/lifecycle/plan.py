@@ -189,7 +189,7 @@ class Planner:
         if saved.zone_id not in (None, self.zone.id):
             saved = RecordSetState()  # the zone was recreated
         owned = self._find_owned(item, saved, listing)
-        awaits_creation = self._may_still_create(saved.intent)
+        awaits_creation = self._may_still_create(saved.intent, owned)
         # Records that the intent matched are now owned by ID, so it is needed only if more may follow.
         state = RecordSetState(self.zone.id, saved.ids, saved.intent if awaits_creation else None)
         plan = Plan(item, add_ids(state, (record.id for record in owned)), owned, awaits_creation=awaits_creation)
@@ -306,8 +306,12 @@ class Planner:
             return False
         return created_at < intent.first_attempt - MAX_CLOCK_SKEW
 
-    def _may_still_create(self, intent: Intent | None) -> bool:
+    def _may_still_create(self, intent: Intent | None, owned: Sequence[RemoteRecord]) -> bool:
         if intent is None or intent.last_attempt is None or self.listing.listed_at is None:
+            return False
+        # A request takes effect only once. Of several attempts, any but the one that succeeded may still do so.
+        is_only_attempt = intent.first_attempt == intent.last_attempt
+        if is_only_attempt and len(self._match_intent(intent, owned)) == len(intent.fingerprints):
             return False
         return (self.listing.listed_at - intent.last_attempt).total_seconds() <= self.provider.intervals.grace_s
 

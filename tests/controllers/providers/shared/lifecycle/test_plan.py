@@ -143,6 +143,15 @@ def test_deletion_waits_for_a_request_with_an_unknown_outcome() -> None:
     assert plan(a(deleting=True), state=INTENDED, at=AFTER_GRACE).is_deleted
 
 
+def test_intent_ends_when_the_records_of_its_only_attempt_are_listed() -> None:
+    assert INTENDED.intent is not None
+    once = replace(INTENDED.intent, first_attempt=NOW, last_attempt=NOW)
+    twice = replace(once, first_attempt=NOW - SECOND_LATER)
+    partly_listed = replace(once, fingerprints=(*once.fingerprints, "other"))
+    for intent, is_awaited in ((once, False), (twice, True), (partly_listed, True)):
+        assert plan(a(), FIRST, state=replace(INTENDED, intent=intent)).awaits_creation is is_awaited
+
+
 def test_intent_owns_one_record_per_fingerprint() -> None:
     planned = plan(a(), SECOND, FIRST, Record("4"), state=INTENDED)
     assert (planned.state.ids, [record.id for record in planned.foreign]) == (("1",), ["2", "4"])
