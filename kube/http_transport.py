@@ -171,6 +171,16 @@ class _AbortingConnector(aiohttp.TCPConnector):
             protocol.abort()
         return protocol
 
+    async def _wrap_create_connection(self, *args: Any, **kwargs: Any) -> tuple[asyncio.Transport, ResponseHandler]:
+        create_protocol, *others = args
+        protocol = create_protocol()
+        try:
+            return await super()._wrap_create_connection(lambda: protocol, *others, **kwargs)
+        except BaseException:
+            # If the request is cancelled just as the handshake ends, asyncio starts a graceful shutdown.
+            protocol.abort()
+            raise
+
     def _release(self, key: ConnectionKey, protocol: ResponseHandler, *, should_close: bool = False) -> None:
         if (should_close or protocol.should_close) and protocol.transport is not None and protocol.is_connected():
             protocol.transport.abort()

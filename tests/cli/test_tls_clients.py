@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from aiohttp.client_proto import ResponseHandler
 
 from controllers.api.group import ZONES
 from controllers.providers.cloudflare.client import CloudflareClient, _tls_context
@@ -114,13 +115,22 @@ async def test_client_sends_a_request_only_to_a_trusted_server(
     assert bool(received) == trusted
 
 
-async def test_connection_is_aborted_if_its_client_closed_during_the_handshake(tmp_path: Path) -> None:
-    """A graceful shutdown waits for the peer, so the socket would outlive the event loop of a failed command."""
+@pytest.fixture
+def context(tmp_path: Path) -> ssl.SSLContext:
+    """The context of a server whose CA is in `tmp_path`, as ca.crt."""
     authority, pair = CertificateAuthority(), KeyPairFiles(tmp_path)
     authority.write(pair, 2, "127.0.0.1")
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(pair.certificate, pair.key)
-    (ca := tmp_path / "ca.crt").write_bytes(authority.pem)
+    (tmp_path / "ca.crt").write_bytes(authority.pem)
+    made = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    made.load_cert_chain(pair.certificate, pair.key)
+    return made
+
+
+async def test_connection_is_aborted_if_its_client_closed_during_the_handshake(
+    tmp_path: Path, context: ssl.SSLContext
+) -> None:
+    """A graceful shutdown waits for the peer, so the socket would outlive the event loop of a failed command."""
+    ca = tmp_path / "ca.crt"
 
     def shake_hands_and_read(plain: socket.socket) -> bytes:
         plain.settimeout(60)
@@ -137,3 +147,33 @@ async def test_connection_is_aborted_if_its_client_closed_during_the_handshake(t
             await asyncio.to_thread(shake_hands_and_read, accepted)
         with pytest.raises(Unavailable):
             await request
+
+
+def test_connection_is_aborted_if_its_request_is_cancelled_as_the_handshake_ends(
+    tmp_path: Path, context: ssl.SSLContext, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    connection_made = ResponseHandler.connection_made
+    requests: list[asyncio.Task[object]] = []
+    sockets: list[socket.socket] = []
+
+    def cancel_request(protocol: ResponseHandler, transport: asyncio.BaseTransport) -> None:
+        connection_made(protocol, transport)
+        sockets.append(transport.get_extra_info("socket"))
+        requests[0].cancel()
+
+    async def send_request(listener: socket.socket) -> None:
+        async with connect(write_kubeconfig(f"127.0.0.1:{listener.getsockname()[1]}", tmp_path / "ca.crt")) as client:
+            requests.append(asyncio.create_task(client.list(ZONES)))
+            accepted, _ = await asyncio.to_thread(listener.accept)
+            # This server never answers a close_notify alert.
+            with context.wrap_socket(accepted, server_side=True, do_handshake_on_connect=False) as silent:
+                with suppress(OSError):
+                    await asyncio.to_thread(silent.do_handshake)
+                await asyncio.wait(requests)
+                await asyncio.sleep(0)
+                assert [each.fileno() for each in sockets] == [-1]
+
+    monkeypatch.setattr(ResponseHandler, "connection_made", cancel_request)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(60)
+        asyncio.run(send_request(listener))  # Commands use asyncio's own event loop. uvloop has no such leak.
