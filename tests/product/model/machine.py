@@ -17,6 +17,7 @@ from hypothesis import note
 from hypothesis import strategies as st
 from hypothesis.stateful import initialize, invariant
 
+from kube.objects import ObjectKey
 from tests.cli.command import Result
 from tests.product.model import checks, documents
 from tests.product.model.actions import ActionMachine, action
@@ -266,7 +267,7 @@ class Operations(ActionMachine):
         namespace, key, rrset = change
         writer, rrset = Writer(namespace, Via.HAND), lowercase_targets(key, rrset)
         expected = self._expect(lambda: self.zone.put(writer, key, rrset))
-        name = self._object_name(key) if key in self.zone.keys_of(writer) else documents.object_name(key)
+        name = self._object_name(key) if key in self.zone.keys_of(writer) else self._unused_object_name(namespace, key)
         stream = as_stream(documents.record_set(namespace, name, key, rrset))
 
         plan = self.up.run("plan", "--force", "-f", "-", "-o", "json", namespace=namespace, stdin=stream, quiet=True)
@@ -294,6 +295,15 @@ class Operations(ActionMachine):
     def _object_name(self, key: Key) -> str:
         (name,) = (each["metadata"]["name"] for each in self.up.record_sets() if checks.key_of(each) == key)
         return str(name)
+
+    def _unused_object_name(self, namespace: str, key: Key) -> str:
+        """A RecordSet that a key has adopted keeps its name. A manifest with that name would edit it, not compete."""
+        name = documents.object_name(key)
+        if key in self.adopted:
+            taken = {ObjectKey.parse(each) for each in self.up.record_sets()}
+            while ObjectKey(namespace, name) in taken:
+                name += "-new"
+        return name
 
     # Sources
 

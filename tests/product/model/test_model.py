@@ -143,6 +143,15 @@ def test_import_keeps_the_spelling_of_a_dynamic_update() -> None:
         assert steps.zone.served[key] == TARGET
 
 
+def test_manifest_cannot_take_a_record_that_a_key_has_adopted() -> None:
+    with closing(Script()) as steps:
+        steps.create_zone(None)
+        steps.apply_manifest(Change(OWNER, HOME, ADDRESS))
+        steps.update_existing(pick=0, keep=True, adopt=True)
+        steps.apply_manifest(Change(OWNER, HOME, ADDRESS))
+        assert steps.zone.entries[HOME].writer == Writer(OWNER, Via.UPDATE)
+
+
 def test_routing_in_a_signed_zone() -> None:
     with closing(Script()) as steps:
         steps.create_zone({HOME: ADDRESS})
