@@ -167,11 +167,12 @@ PERSISTENT_AFTER_S: Final = 10.0
 class WatchPolicy:
     """Watch timeouts and retry backoff. Each watch uses a random timeout between the minimum and maximum.
 
-    API servers send a bookmark about once a minute, so a healthy watch never reaches `idle_timeout_s`.
+    The server ends each watch before `idle_timeout_s`, so only a dead connection reaches it. Bookmarks would not be
+    enough: for a resource that does not change, they depend on etcd's progress notifications, ten minutes apart by default.
     """
 
-    min_timeout_s: float = 240.0
-    max_timeout_s: float = 480.0
+    min_timeout_s: float = 90.0
+    max_timeout_s: float = 135.0
     idle_timeout_s: float = 150.0
     page_limit: int = 500
     backoff: Backoff = _BACKOFF

@@ -224,6 +224,11 @@ async def test_idle_watch_reconnects_without_relisting(api: FakeApi, recorder: R
     assert list_count(api) == 1
 
 
+def test_quiet_watch_ends_before_it_is_taken_for_dead() -> None:
+    policy = WatchPolicy()
+    assert policy.max_timeout_s < policy.idle_timeout_s
+
+
 async def test_bookmarks_advance_the_resume_version(api: FakeApi, recorder: Recorder) -> None:
     api.put("/apis/x.io/v1/others", thing("z"))  # Advance the version through another resource.
     api.compact()
