@@ -127,7 +127,7 @@ spec:
             path: /readyz
             {{- include "dns-api.manager-port" . | nindent 12 }}
           periodSeconds: 2
-          failureThreshold: 150
+          failureThreshold: 450 # A small API server takes three minutes to list 50,000 RecordSets.
         livenessProbe:
           httpGet:
             path: /healthz
