@@ -122,7 +122,7 @@ spec:
             port: webhook
             scheme: HTTPS
           periodSeconds: 2
-          failureThreshold: 150
+          failureThreshold: 450
         livenessProbe:
           httpGet:
             path: /healthz
