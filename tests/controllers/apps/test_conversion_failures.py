@@ -170,13 +170,12 @@ async def test_records_survive_conversion_outage(harness: Harness, fault: Fault)
     assert {each["metadata"]["uid"] for each in (await all_record_sets(harness))} == uids
 
 
-async def test_conversion_backoff_is_shared_between_endpoints(harness: Harness) -> None:
+async def test_every_endpoint_recovers_from_a_conversion_outage(harness: Harness) -> None:
     harness.converting.fault = hang
     await harness.zone("zone", "example.test")
     for number in range(40):
         await harness.endpoint(f"e{number}", [f"app{number}.example.test"])
     await harness.until_reason("e39", "app39.example.test", UNAVAILABLE)
-    assert harness.converting.calls < 40
     harness.converting.fault = None
     for number in range(40):
         await harness.until_reason(f"e{number}", f"app{number}.example.test", "True/Resolved")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from typing import Any
-from unittest.mock import MagicMock
+from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 
@@ -259,6 +259,24 @@ async def test_cached_conversion_expires(caches: Caches, monkeypatch: pytest.Mon
     for now[0], expected in ((0, 1), (1, 1), (CACHE_TTL_S + 1, 2)):
         await conversions.convert(request.api, request.input)
         assert len(posts) == expected
+
+
+async def test_conversion_backoff_is_shared_between_hostnames(caches: Caches, monkeypatch: pytest.MonkeyPatch) -> None:
+    now_s = 0.0
+    failure = EndpointFailure(EndpointReason.CONVERSION_UNAVAILABLE, "")
+    post = AsyncMock(return_value=failure)
+    conversions = EndpointConversionClient(caches.client, lambda: now_s)
+    monkeypatch.setattr(conversions, "_post", post)
+    (request,) = build_requests(HOSTNAME, caches.inputs())
+    assert isinstance(request, HostnameRequest)
+    assert request.input is not None
+    inputs = [request.input.model_copy(update={"name": f"app{number}"}) for number in range(40)]
+
+    for backoff_periods in (1, 2):
+        for each in inputs:
+            assert await conversions.convert(request.api, each) == failure
+        assert post.await_count == backoff_periods
+        now_s += conversions.retry_after_s(request.api)
 
 
 def test_requests_that_fail_together_count_as_one_outage(caches: Caches) -> None:
