@@ -9,8 +9,10 @@ from typing import Any
 import pytest
 
 from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
+from controllers.apps.endpoint import conversion_client
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from kube.errors import BadRequest, Forbidden, KubeError, ResourceNotServed, ServerTimeout, Unauthorized, Unavailable
+from kube.ratelimit import Backoff
 from tests.controllers.apps.conftest import NAMESPACE, Fault, Harness
 
 UNAVAILABLE = "Unknown/EndpointRecordSetConversionUnavailable"
@@ -168,6 +170,18 @@ async def test_records_survive_conversion_outage(harness: Harness, fault: Fault)
     await harness.annotate(ENDPOINT_RECORD_SETS, "one", {"asked": "again"})
     await harness.until_records(("app", "A", "192.0.2.9"))
     assert {each["metadata"]["uid"] for each in (await all_record_sets(harness))} == uids
+
+
+async def test_endpoints_share_the_backoff_of_a_conversion_api(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(conversion_client, "BACKOFF", Backoff(first_s=3600.0, base_s=3600.0, cap_s=3600.0))
+    harness.converting.fault = raising(Unavailable("down", code=503))
+    await harness.zone("zone", "example.test")
+    for name in ("first", "second"):
+        await harness.endpoint(name, [f"{name}.example.test"])
+        await harness.until_reason(name, f"{name}.example.test", UNAVAILABLE)
+    assert harness.converting.calls == 1
 
 
 async def test_every_endpoint_recovers_from_a_conversion_outage(harness: Harness) -> None:
