@@ -19,6 +19,7 @@ from controllers.api.endpoint import ConversionInput, merge_options
 from controllers.apps.source.annotations import COMMON_NAMES, OPTION_NAMES, PREFIXES, parse_annotations, parse_settings
 from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
 from controllers.providers.shared.lifecycle.rrset import Edit, RRset
+from controllers.providers.shared.zone_access import MissingCredentialsError
 from controllers.providers.webhook.backend import WebhookBackend, accept_adjustment, check_item
 from controllers.providers.webhook.client import NoResponseError, RequestFailedError, WebhookClient
 from controllers.providers.webhook.codec import DomainFilter, WebhookCodec, WireRecordSet, decode_listing, encode
@@ -26,6 +27,7 @@ from controllers.providers.webhook.config import TxtFormat, WebhookEndpoint, loa
 from controllers.providers.webhook.contract import Parameters, check_endpoint, convert_endpoint
 from controllers.providers.webhook.ownership_backend import WebhookOwnershipBackend
 from controllers.providers.webhook.zone import Sightings, WebhookZone
+from controllers.providers.webhook.zone_access import ZONE_ACCESS
 from ownership.errors import ConflictError, RejectedError, UnavailableError
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN, NOW
 from tests.controllers.providers.shared.lifecycle.test_rrset import WWW, item, rrset, source
@@ -70,6 +72,21 @@ def test_ownership_needs_txt_records() -> None:
     tracked = Parameters.model_validate({"endpoint": "main", "ownership": {"mode": "Snapshot", "ownerID": "a"}})
     assert check_endpoint({"main": ENDPOINT}, Parameters(endpoint="main"), "dns") is None
     assert "TXT" in str(check_endpoint({"main": ENDPOINT}, tracked, "dns"))
+    with_txt = ENDPOINT.model_copy(update={"types": (RecordType.A, RecordType.TXT)})
+    assert check_endpoint({"main": with_txt}, tracked, "dns") is None
+
+
+def test_endpoint_of_other_namespaces_looks_like_one_that_does_not_exist() -> None:
+    parameters = Parameters(endpoint="main")
+    denied = check_endpoint({"main": ENDPOINT}, parameters, "tenant")
+    assert denied is not None
+    assert denied == check_endpoint({}, parameters, "tenant")
+
+
+@pytest.mark.parametrize("zone_id", ["example.com", "example.com@127.0.0.1:8888", "@http://127.0.0.1:8888"])
+def test_zone_on_the_command_line_needs_a_domain_and_a_url(zone_id: str) -> None:
+    with pytest.raises(MissingCredentialsError, match="DOMAIN@URL"):
+        ZONE_ACCESS.open(zone_id)
 
 
 @pytest.mark.parametrize(
@@ -222,6 +239,17 @@ async def test_absence_is_believed_only_if_it_lasts() -> None:
         assert not await webhook.unverified_after(0)
     webhook.rrsets.clear()
     assert [await webhook.unverified_after(each) for each in (0, 30)] == [{KEY}, set()]
+
+
+async def test_listing_that_loses_the_name_servers_is_incomplete() -> None:
+    name_servers = rrset("NS", "ns1.example.net.", name=DOMAIN)
+    webhook = Webhook(name_servers, OLD)
+    for _ in range(2):
+        await webhook.zone.refresh()
+    webhook.rrsets.clear()
+    with pytest.raises(ProviderError, match="incomplete listing"):
+        await webhook.zone.refresh()
+    assert KEY in webhook.zone.rrsets
 
 
 async def test_own_deletion_is_believed_at_once_but_not_after_a_restart() -> None:
