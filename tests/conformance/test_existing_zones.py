@@ -118,11 +118,16 @@ def test_change_without_a_response_is_settled_by_reading(
 
 
 @both
-def test_deletion_does_not_wait_for_requests_that_took_effect(case: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("manager", ["running", "restarted"])
+def test_deletion_does_not_wait_for_requests_that_took_effect(
+    harness: Harness, case: Scenario, monkeypatch: pytest.MonkeyPatch, manager: str
+) -> None:
     """An ACME client deletes its challenge seconds after it has created it."""
     monkeypatch.setattr(Intervals, "grace_s", property(lambda _: 3600.0, lambda *_: None))
     case.publish(case.zone, case.a("www", OLD))
     case.publish(www := case.a("www", NEW))
+    if manager == "restarted":
+        harness.restart_manager()
     case.remove(www)
     assert not case.lookup("www")
 
