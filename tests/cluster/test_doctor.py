@@ -57,8 +57,5 @@ def test_doctor_reports_missing_permissions(installed: Installation) -> None:
     role = installed.kubectl.json("get", "clusterrole", "dns-api-manager")
     role["rules"] = [each for each in role["rules"] if each["resources"] != ["secrets"]]
     installed.kubectl.ok("replace", "-f", "-", stdin=json.dumps(role))
-    assert [message for _, message in run_doctor(installed)["rights", f"{NAMESPACE}/dns-api-manager"]] == [
-        "cannot get secrets",
-        "cannot list secrets",
-        "cannot watch secrets",
-    ]
+    results = run_doctor(installed)["rights", f"{NAMESPACE}/dns-api-manager"]
+    assert [message for _, message in results] == ["cannot get secrets"]

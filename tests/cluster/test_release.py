@@ -143,7 +143,9 @@ def test_zones_survive_upgrade_rollback_uninstall_and_reinstall(
     product.join()
     product.start_processes()
     assert_still_works(product, kubectl, before, "installed-again")
-    kubectl.ok("delete", "recordset,zone", "--all", "--timeout=60s")
+    # The example has deletion protection, which would hold the records that are deleted along with their Zone.
+    for kind in ("recordset", "zone"):
+        kubectl.ok("delete", kind, "--all", "--timeout=60s")
 
 
 def upgrade(release: Release) -> None:

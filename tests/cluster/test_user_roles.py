@@ -82,7 +82,7 @@ def test_owner_and_viewer(users: Users) -> None:
     poll_until(lambda: "192.0.2.1" in viewer.ok("zone", "history", "own.test"), "the history")
     assert "ask an administrator" in viewer.fails("zone", "rollback", "own.test", "--yes")
     assert "ask an administrator" in viewer.fails("record", "delete", "own.test", "A")
-    assert "set in a ZoneClass" in owner.fails("dnssec", "enable", "own.test")
+    assert "ZoneClass default/class, which you cannot read" in owner.fails("dnssec", "enable", "own.test")
     assert "your own namespace" in owner.fails("zone", "list", "-n", "default")
     owner.ok("zone", "rollback", "own.test", "--yes")
     owner.ok("zone", "delete", "own.test")

@@ -13,6 +13,7 @@ import pytest
 from controllers.api.group import RECORD_SETS
 from kube.config import connect
 from kube.errors import KubeError
+from tests.cluster.installation import DNSSEC
 from tests.product.claim import claim
 from tests.product.conftest import new_harness
 from tests.product.dnssec.signed import signed_class, until_status, validate
@@ -28,7 +29,7 @@ WWW = claim("www", "A", BLUE, GREEN)
 @pytest.fixture(scope="module")
 def checking(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
     folder: Path = tmp_path_factory.mktemp("routing")
-    with run_product(folder, "--health-check-networks", "127.0.0.0/24") as product:
+    with run_product(folder, "--health-check-networks", "127.0.0.0/24", chart_values=[DNSSEC]) as product:
         yield product
     assert product.logged_errors() == ""
 
