@@ -24,6 +24,8 @@ MAY_BE_UNUSED = {
     "dns-api-server: get hostedzones.hosted.dns.appthrust.io": "granted together with list and watch",
 }
 """Permissions that are unused or needed only in a race, with the reason for granting each."""
+DENIED_ON_PURPOSE = {"dns-api-server: list secrets"}
+"""test_name_server.py checks that the credential of an added name server cannot do this."""
 
 pytestmark = pytest.mark.skipif(not AUDIT, reason="needs the audit logs of all suites in DNS_API_KUBE_AUDIT_OF_ALL")
 
@@ -51,7 +53,9 @@ def test_every_granted_permission_is_used(
     requests: list[AuditRequest], granted: dict[str, frozenset[Permission]]
 ) -> None:
     needed: dict[str, set[Permission]] = {account: set() for account in ACCOUNTS}
-    for account, permission in used_permissions(each for each in requests if each.code < 400):
+    # NotFound is an answer too, and it takes the permission to get it.
+    answered = (each for each in requests if each.code < 400 or each.code == 404)
+    for account, permission in used_permissions(answered):
         needed[account].add(permission)
     unused = {
         f"{account}: {permission}"
@@ -72,4 +76,4 @@ def test_every_request_is_authorized(requests: list[AuditRequest], granted: dict
         for account, permission in used_permissions(requests)
         if not any(each.covers(permission) for each in granted[account])
     }
-    assert unauthorized == set()
+    assert unauthorized <= DENIED_ON_PURPOSE

@@ -24,9 +24,9 @@ HTTP_S = 5.0
 class ServerProcess:
     """One name server; its ports stay the same over restarts."""
 
-    def __init__(self, folder: Path, *options: str) -> None:
+    def __init__(self, folder: Path, *options: str, port: int | None = None) -> None:
         self.log = folder / "server.log"
-        self.dns = DnsClient("127.0.0.1", free_port())
+        self.dns = DnsClient("127.0.0.1", port or free_port())
         self.http_port = free_port()
         self._options = options
         self._process: ForkedCommand | None = None

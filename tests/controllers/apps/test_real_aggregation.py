@@ -19,6 +19,7 @@ from kube.tls import client_context
 from tests.cluster.installation import WEBHOOK_SERVICE
 from tests.cluster.product import ClusterProduct
 from tests.controllers.apps.test_aggregation import PATH, REQUEST
+from tests.helm.chart import PROVIDERS
 from tests.standalone.kubectl.command import Command
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.chart import BIN, NAMESPACE
@@ -117,7 +118,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 def test_all_conversion_api_services_are_available(cluster: Cluster) -> None:
     expected = {each.endpoint.resource for each in REGISTRATIONS if each.endpoint is not None}
-    assert len(expected) == 4
+    assert len(expected) == len(PROVIDERS)
     for ref in expected:
         poll_until(partial(cluster.available, f"{ref.version}.{ref.group}"), f"an available {ref.group}")
         discovered = cluster.kubectl.ok("api-resources", "--api-group", ref.group, "--no-headers", "-o", "name")

@@ -71,7 +71,7 @@ class EmbeddedApi:
     def manager_args(self, name: str, port: int | None) -> list[str]:
         return ["manager", "--kubeconfig", str(self._kubeconfig_by(name, port))]
 
-    def server_args(self, name: str) -> list[str]:
+    def server_args(self, name: str, dns_port: int) -> list[str]:
         return ["--kubeconfig", str(self.kubeconfig), "--name", name]
 
     def _kubeconfig_by(self, name: str, port: int | None) -> Path:
@@ -132,10 +132,11 @@ class RealApi:
     def manager_args(self, name: str, port: int | None) -> list[str]:
         return self.installation.manager_args(name, None, api_port=port)
 
-    def server_args(self, name: str) -> list[str]:
+    def server_args(self, name: str, dns_port: int) -> list[str]:
         path = self.plane.folder / f"{name}.kubeconfig"
         self.plane.write_kubeconfig(path, self.plane.account_token(SYSTEM_NAMESPACE, "dns-api-server"))
-        return ["--kubeconfig", str(path), "--name", name]
+        # `dns-api doctor` queries the address in the EndpointSlice, which cannot be loopback here.
+        return ["--kubeconfig", str(path), "--name", name, f"--listen={self.address}:{dns_port}"]
 
 
 class Cluster:
@@ -160,7 +161,8 @@ class Cluster:
         """Start a name server without publishing its endpoint."""
         folder = self.folder / name
         folder.mkdir()
-        server = ServerProcess(folder, *self.api.server_args(name))
+        port = free_port()
+        server = ServerProcess(folder, *self.api.server_args(name, port), port=port)
         self._servers.append(server)
         self.metrics_ports[name] = server.http_port
         server.start()

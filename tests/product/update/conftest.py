@@ -3,25 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 
 import pytest
 
-from tests.cluster.installation import WITH_UPDATE_GATEWAY, Installation
-from tests.cluster.product import ClusterProduct
 from tests.product.product import Product
+from tests.product.run import run_product
 from tools.control_plane import binary_dir
 
-if programs := binary_dir():
+if binary_dir():
 
     @pytest.fixture(scope="package")
     def product(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Product]:
-        assert programs is not None
-        installation = partial(Installation, settings=WITH_UPDATE_GATEWAY)
-        product = ClusterProduct(tmp_path_factory.mktemp("product"), programs, installation=installation)
-        try:
-            product.start()
+        with run_product(tmp_path_factory.mktemp("product"), chart_values=["updateGateway.enabled=true"]) as product:
             yield product
-        finally:
-            product.stop()
         assert product.logged_errors() == ""

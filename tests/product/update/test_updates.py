@@ -13,7 +13,10 @@ import dns.tsig
 from cli.zone.history import read_history
 from controllers.api.group import RECORD_SETS, SECRETS, ZONE_CLASSES, ZONES
 from controllers.api.update_key import DYNAMIC_LABEL, KEY_ANNOTATION, UPDATE_KEYS
+from controllers.apps.update.future_signatures import REPLAY_LEASE_NAME
+from kube.leader_election import LEASES
 from kube.objects import ObjectKey
+from standalone.up.config import SYSTEM_NAMESPACE
 from tests.product.claim import ZONE, ZONE_CLASS, claim, zone, zone_class
 from tests.product.conftest import new_harness
 from tests.product.harness import Harness
@@ -75,6 +78,17 @@ async def test_rejected_update_changes_nothing(harness: Harness) -> None:
     assert await harness.names(RECORD_SETS) == [static.name]
     met = ("present static.sub A 192.0.2.9", "present static.sub A 192.0.2.8", "present @", "absent www")
     assert await updater.send(ADD, *met) == "NOERROR"
+
+
+async def test_update_from_a_fast_clock_is_recorded_and_served(harness: Harness) -> None:
+    await harness.set_up()
+    updater = await create_key(harness)
+    with patch("time.time", return_value=time.time() + 100):
+        wire = updater.build(ADD).to_wire()
+    assert await updater.send_wire(wire) == "NOERROR"
+    harness.assert_answered([claim("www", "A", "192.0.2.1", ttl=60)])
+    lease = await harness.client.get(LEASES, namespace=SYSTEM_NAMESPACE, name=REPLAY_LEASE_NAME)
+    assert lease["metadata"]["annotations"]
 
 
 async def test_unauthenticated_and_revoked_updates_change_nothing(harness: Harness) -> None:
