@@ -132,6 +132,8 @@ class Network:
             "Knot",
             60,
         )
+        # The manager has used a resolver since the zones were empty. Let the NSEC records that it cached then expire.
+        await asyncio.sleep(TTL_S + 1)
         (thread := threading.Thread(target=self._query)).start()
         self._stack.callback(thread.join)
         self._stack.callback(self._done.set)

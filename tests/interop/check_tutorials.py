@@ -10,11 +10,12 @@ from pathlib import Path
 
 import yaml
 
-from tests.cluster.installation import Installation
+from tests.cluster.installation import Installation, is_rbac
 from tests.cluster.product import ClusterProduct
 from tests.interop.pebble import certificate_names, run_pebble
 from tests.readme.shell import Shell, code_blocks, read_page
 from tests.readme.test_readme import follow_home_lab, run_up
+from tools.chart import render
 from tools.control_plane import binary_dir
 from tools.polling import poll_until
 from tools.process import ROOT
@@ -38,18 +39,29 @@ def test_home_lab_gets_a_certificate_after_moving_to_a_new_installation(tmp_path
     assert certificate_names(folder / "config/live/home.example/cert.pem") == {"home.example", "*.home.example"}
 
 
+def chart_values(text: str) -> list[str]:
+    return re.findall(r"--set '?([^\s']+)", text)
+
+
 def follow_ingress_tutorial(folder: Path) -> None:
     """Install the documented chart values. No pods run, so lego uses the Issuer's key in place of cert-manager."""
     page = read_page("docs/tutorials/ingress.md")
     issuer = yaml.safe_load(code_blocks(page, "yaml")[-1])
     solver = issuer["spec"]["acme"]["solvers"][0]["dns01"]["rfc2136"]
     secret = "{name} -o jsonpath={{.data.{key}}}".format(**solver["tsigSecretSecretRef"])
-    installation = partial(Installation, settings=re.findall(r"--set (\S+)", page))
+    upgrade_at = page.index("```sh\nhelm upgrade")
+    before_upgrade, after_upgrade = page[:upgrade_at], page[upgrade_at:]
+    installation = partial(Installation, settings=chart_values(before_upgrade))
     product = ClusterProduct(folder, binary_dir() or Path(sys.prefix, "bin"), installation=installation)
     try:
         product.start()
         shell = Shell(folder, product.kubeconfig, product.dns.port)
-        shell.follow(page)
+        shell.follow(before_upgrade)
+        # All that the upgrade adds is a Role and its binding.
+        roles = [each for each in render(*chart_values(page)) if is_rbac(each)]
+        (folder / "roles.yaml").write_text(yaml.safe_dump_all(roles))
+        shell.ok("kubectl apply --server-side -f roles.yaml")
+        shell.follow(after_upgrade)
         with run_pebble(folder, shell.dns_port) as url:
             shell.ok(
                 f"RFC2136_TSIG_SECRET=$(kubectl -n {issuer['metadata']['namespace']} get secret {secret} | base64 -d) "
