@@ -31,6 +31,7 @@ def test_home_lab_gets_a_certificate_after_moving_to_a_new_installation(tmp_path
     (folder := tmp_path / "new").mkdir()
     with run_up(folder) as (shell, _), run_pebble(folder, shell.dns_port) as url:
         shell.ok("dns-api restore ../backup.json")
+        shell.ok("dns-api wait zones home.example")  # Keys are refused until the controllers have accepted the Zone.
         poll_until(lambda: shell.ok(query) == keys, "the restored keys")
         shell.ok(
             f"{code_blocks(page, 'sh')[-1].strip()} --server={url} --dns-rfc2136-propagation-seconds=0 -n --agree-tos "
