@@ -86,19 +86,20 @@ class Harness:
         last: Object | None = None
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                listing = await self._list(ref, namespace, selector)
-                last = next(iter(listing.items), None)
-                if predicate(last):
-                    return last
-                version = listing.resource_version
-                events = self.client.watch(
-                    ref, resource_version=version, namespace=namespace, field_selector=selector, bookmarks=False
-                )
-                async with aclosing(events):
-                    async for event in events:
-                        last = None if event.type == "DELETED" else dict(event.object)
-                        if predicate(last):
-                            return last
+                while True:  # kube-apiserver can end a watch at any time.
+                    listing = await self._list(ref, namespace, selector)
+                    last = next(iter(listing.items), None)
+                    if predicate(last):
+                        return last
+                    version = listing.resource_version
+                    events = self.client.watch(
+                        ref, resource_version=version, namespace=namespace, field_selector=selector, bookmarks=False
+                    )
+                    async with aclosing(events):
+                        async for event in events:
+                            last = None if event.type == "DELETED" else dict(event.object)
+                            if predicate(last):
+                                return last
         except TimeoutError:
             pass
         raise AssertionError(f"timed out waiting for {ref.kind} {name}; last state: {_summary(last)}")
@@ -117,15 +118,19 @@ class Harness:
         pending = set(names)
         try:
             async with asyncio.timeout(limit_s):
-                listing = await self._list(ref, self.namespace)
-                pending -= {obj["metadata"]["name"] for obj in listing.items if is_programmed(obj)}
-                version = listing.resource_version
-                events = self.client.watch(ref, resource_version=version, namespace=self.namespace, bookmarks=False)
-                async with aclosing(events):
-                    while pending:
-                        obj = (await anext(events)).object
-                        if is_programmed(obj):
-                            pending.discard(obj["metadata"]["name"])
+                while True:  # kube-apiserver can end a watch at any time.
+                    listing = await self._list(ref, self.namespace)
+                    pending -= {obj["metadata"]["name"] for obj in listing.items if is_programmed(obj)}
+                    if not pending:
+                        return
+                    version = listing.resource_version
+                    events = self.client.watch(ref, resource_version=version, namespace=self.namespace, bookmarks=False)
+                    async with aclosing(events):
+                        async for event in events:
+                            if is_programmed(event.object):
+                                pending.discard(event.object["metadata"]["name"])
+                            if not pending:
+                                return
         except TimeoutError:
             raise AssertionError(f"{len(pending)} are not Programmed: {sorted(pending)[:10]}") from None
 
