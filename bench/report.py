@@ -32,6 +32,8 @@ class Measurement:
 
     @property
     def passed(self) -> bool:
+        if self.unit == "x" and self.value < 0:
+            return False  # Noise in a subtracted baseline exceeded the result, so nothing was measured.
         if self.at_least is not None and self.value < self.at_least:
             return False
         return self.at_most is None or self.value <= self.at_most

@@ -119,7 +119,6 @@ class _Run:
         self._rounds = rounds
         self._seconds = seconds
         self._file = cache(self._write_file)
-        self._startup = cache(self._measure_startup)
         self._processes: dict[object, ServerProcess] = {}
 
     def query(self, name: str) -> Iterator[Measurement]:
@@ -155,22 +154,27 @@ class _Run:
         self._stack.close()  # Other processes would reduce the proportional set size.
         self._processes.clear()
         workload = LOADS[name]
-        empty, full = self._startup(_EMPTY), self._startup(workload)
+        rounds = [
+            {each.name: self._measure_load(each, workload) for each in self._servers} for _ in range(self._rounds)
+        ]
         for column, (unit, target) in enumerate((("s", 2), ("MB", 1))):
-            results = {server: full[server][column] - empty[server][column] for server in full}
+            results = {server: median([each[server][column] for each in rounds]) for server in rounds[0]}
             ours, *others = results.values()
             base = results.get(NSD.name, min(others)) if unit == "MB" else min(others)
             yield Measurement(f"load {workload.title} ({unit})", ours / base, "x", at_most=target, servers=results)
 
-    def _measure_startup(self, workload: Load) -> dict[str, list[float]]:
-        """Return each server's seconds until the first answer, and its memory in megabytes."""
+    def _measure_load(self, server: NameServer, workload: Load) -> tuple[float, float]:
+        """Return what a workload adds to the startup. The baseline is measured each time, because speed drifts."""
+        empty_s, empty_mb = self._measure_startup(server, _EMPTY)
+        full_s, full_mb = self._measure_startup(server, workload)
+        return full_s - empty_s, full_mb - empty_mb
+
+    def _measure_startup(self, server: NameServer, workload: Load) -> tuple[float, float]:
+        """Return a server's seconds until the first answer, and its memory in megabytes."""
         zone = self._file(workload.zone)
         os.sync()
-        samples: dict[str, list[tuple[float, float]]] = {each.name: [] for each in self._servers}
-        for server in [*self._servers] * self._rounds:
-            with run_server(server, Path(mkdtemp(dir=self._directory)), zone, workload.owner) as process:
-                samples[server.name].append((time.monotonic() - process.started_s, process.memory_mb()))
-        return {name: [median(column) for column in zip(*rows, strict=True)] for name, rows in samples.items()}
+        with run_server(server, Path(mkdtemp(dir=self._directory)), zone, workload.owner) as process:
+            return time.monotonic() - process.started_s, process.memory_mb()
 
     def _write_file(self, write: ZoneWriter) -> Path:
         path = Path(mkdtemp(dir=self._directory)) / "input"
