@@ -7,6 +7,7 @@ and a sample of the responses is checked for the expected record types.
 - Flood rows show the fraction of normal throughput that remains when half of the clients send only one kind of query.
   An equal share is 0.5, and the target allows 10% for noise.
 - Load rows exclude each server's startup with an empty zone. Time is compared with the faster peer, and memory with NSD.
+  The startup of dns-api takes about a second and varies by tenths of one, so shorter load times are rough.
 """
 
 from __future__ import annotations

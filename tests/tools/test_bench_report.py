@@ -23,6 +23,10 @@ def test_summary_repeats_the_latest_headlines_of_other_sections(tmp_path: Path) 
     ]
 
 
+def test_negative_ratio_misses_its_target() -> None:
+    assert [Measurement("load", each, "x", at_most=2).result for each in (-0.15, 0.15)] == ["FAIL", "PASS"]
+
+
 def test_peer_is_described_by_its_version_and_build_options() -> None:
     output = "NSD version 4.6.1\nConfigure line: --prefix=/usr --enable-checking --disable-recvmmsg\nOpenSSL 3.0.1"
     assert describe_build("NSD", output) == "NSD 4.6.1, built with `--enable-checking --disable-recvmmsg`"
