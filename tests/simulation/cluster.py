@@ -14,12 +14,13 @@ import tempfile
 from collections.abc import Callable, Collection, Coroutine, Iterator
 from contextlib import AsyncExitStack, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from pathlib import Path
 from typing import Any, Final, cast
 from unittest.mock import patch
 
 import dns.message
+import dns.name
 
 from cli.run import update_gateway
 from controllers.api.group import CRDS, DNSSEC_NAMESPACE, ENDPOINT_SLICES
@@ -75,6 +76,7 @@ CHECKED_NETWORK: Final = "198.51.100.0/24"
 WEBHOOK_TIMEOUT_S: Final = 10.0
 RESTART_PERIOD_S: Final = 1.0
 READINESS_PERIOD_S: Final = 0.5
+STABLE_READINESS_S: Final = 60.0
 SMALL_SIZES: Final = {
     "controllers.core.zoneunit.parts.MAX_PART_ITEMS": 4,
     "zonemodel.snapshot.MAX_INLINE_BYTES": 256,
@@ -129,6 +131,7 @@ class Cluster:
     Attributes:
         processes: The latest process of each component.
         listeners: Called for each write to the API, as soon as it is durable.
+        zone_listeners: Called with a name server and a domain whenever that server starts to answer differently for it.
         primary: A name server of someone else, for secondary zones and as the parent of signed ones.
         ready_since: The name servers that their Service lists, and since when.
     """
@@ -139,6 +142,7 @@ class Cluster:
         self.features = features
         self.processes: dict[str, Process] = {}
         self.listeners: list[Callable[[Event], None]] = []
+        self.zone_listeners: list[Callable[[str, str], None]] = []
         self.backends: dict[str, SharedZoneDriver] = {}
         self.primary = FakePrimary(PRIMARY_PORT)
         self.ready_since: dict[str, float] = {}
@@ -197,12 +201,16 @@ class Cluster:
         """Yield the name servers that clients of a group reach."""
         return (name for name in NAME_SERVERS if NAME_SERVERS[name] == group and self._is_serving(name))
 
+    def stable_servers(self, group: str) -> list[str]:
+        """Return the ready name servers that a controller must wait for. It may not yet know of one that has just come back."""
+        latest = max(self._started_at, self.world.now - STABLE_READINESS_S)
+        return [each for each in self.ready_servers(group) if self.ready_since[each] <= latest]
+
     def query(self, server: str, name: str, rdtype: str) -> dns.message.Message:
-        """Ask a name server's responder directly, with the DO bit."""
-        query = dns.message.make_query(name, rdtype, flags=0, want_dnssec=True, id=0)
-        reply = self._servers[server].listeners.matcher.answer(query.to_wire(), LOOPBACK, Transport.TCP)
+        """Ask a name server's responder directly, with the DO bit. Equal replies share one object, so do not change it."""
+        reply = self._servers[server].listeners.matcher.answer(_query_wire(name, rdtype), LOOPBACK, Transport.TCP)
         assert isinstance(reply, bytes), reply
-        return dns.message.from_wire(reply)
+        return _parse_reply(reply)
 
     def _is_serving(self, name: str) -> bool:
         return name in self.ready_since and self._is_ready(name)
@@ -227,6 +235,7 @@ class Cluster:
             self._start(name)
         world.spawn("kubelet", self._run_kubelet())
         self.wait_until_healthy()
+        self._started_at = world.now
 
     def wait_until_healthy(self) -> None:
         def is_healthy() -> bool:
@@ -349,11 +358,17 @@ class Cluster:
                 update_gateway=partial(exchange, gateway, group=group) if self.features.gateway else None,
             )
             server = self._servers[name] = NameServer(config)
+            server.catalog.change_handlers.append(partial(self._on_zone_change, name))
             await server.start()
             try:
                 await server.failed
             finally:
                 await server.stop()
+
+    def _on_zone_change(self, server: str, apex: bytes, *_versions: object) -> None:
+        domain = dns.name.from_wire(apex, 0)[0].to_text(omit_final_dot=True)
+        for listener in self.zone_listeners:
+            listener(server, domain)
 
     async def _run_kubelet(self) -> None:
         async with self._connect("kubelet") as client, asyncio.TaskGroup() as tasks:
@@ -386,6 +401,16 @@ class Cluster:
                     if is_ready:
                         self.ready_since[name] = self.world.now
             await asyncio.sleep(READINESS_PERIOD_S)
+
+
+@cache
+def _query_wire(name: str, rdtype: str) -> bytes:
+    return dns.message.make_query(name, rdtype, flags=0, want_dnssec=True, id=0).to_wire()
+
+
+@lru_cache(maxsize=4096)
+def _parse_reply(wire: bytes) -> dns.message.Message:
+    return dns.message.from_wire(wire)
 
 
 def _key_of(manifest: Object) -> Object:

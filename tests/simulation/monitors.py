@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Final
 
 import dns.dnssec
 import dns.exception
@@ -24,17 +23,15 @@ from tests.simulation.cluster import API, MANAGERS, Cluster, Object
 from tests.simulation.site import ANCHOR, HOSTED, SIGNED_TTL, Site, View, only
 from tests.simulation.world import Process
 
-STABLE_READINESS_S: Final = 60.0
-"""A server that became ready later may not have been among those that the controller waited for."""
-
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A broken promise. `promise` and `path` name a cell of the table."""
+    """A broken promise. `promise` and `path` name a cell of the table. `zone` is the name of the Zone, if it is about one."""
 
     promise: str
     path: str
     message: str
+    zone: str = ""
 
 
 class Monitors:
@@ -44,13 +41,15 @@ class Monitors:
         self.violations: list[Violation] = []
         self.programmed_checks = 0
         self._cluster = cluster
-        self._sites: dict[str, tuple[Site, View]] = {}
-        self._started_at = cluster.world.now
+        self._views: dict[str, View] = {}
         cluster.listeners.append(self._on_stored)
         faults.on_write(cluster, self._on_sent)
 
     def watch(self, site: Site) -> None:
-        self._sites |= {view.name: (site, view) for view in site.views}
+        self._views |= {view.name: view for view in site.views}
+
+    def stop_watching(self) -> None:
+        self._views.clear()
 
     def _on_sent(self, sender: Process, request: str) -> None:
         # Every replica competes for the Lease, and sends the Events that it recorded while it led.
@@ -67,34 +66,30 @@ class Monitors:
         if event.record.key.plural != RECORD_SETS.plural:
             return
         record_set = event.record.object()
-        site, view = self._sites.get(record_set["spec"]["zoneRef"]["name"], (None, None))
-        if site is None or view is None:
+        view = self._views.get(record_set["spec"]["zoneRef"]["name"])
+        if view is None:
             return
         was_programmed = event.previous is not None and _reports_programmed(event.previous.object())
-        is_evicted = any(each["name"] == record_set["spec"]["name"] for each in site.evictions)
+        evictions = (self._cluster.get(view.zone()) or {}).get("spec", {}).get("evictions", ())
+        is_evicted = any(each.get("name") == record_set["spec"]["name"] for each in evictions)
         if _reports_programmed(record_set) and not was_programmed and not is_evicted:
             self._check_programmed(view, record_set["spec"])
 
     def _check_programmed(self, view: View, spec: Object) -> None:
-        # With a health check, the answer need not be the declared addresses.
-        if spec["type"] not in ("A", "AAAA") or "routing" in spec.get("options", {}):
+        # With a health check or an alias, the answer need not be the declared addresses.
+        if spec["type"] not in ("A", "AAAA") or spec.get("options", {}).keys() & {"routing", "alias"}:
             return
         self.programmed_checks += 1
         expected = only() if spec.get("disabled") else only(*spec[spec["type"].lower()]["addresses"])
         if view.provider == HOSTED:
             name = f"{spec['name']}.{view.domain}"
-            answers = {view.answer_of(each, name, spec["type"]) for each in self._stable_servers(view)}
+            answers = {view.answer_of(each, name, spec["type"]) for each in self._cluster.stable_servers(view.group)}
         else:
             answers = view.answers(spec["name"], spec["type"])
         if answers - expected:
             message = f"{spec['name']} in {view.name} is Programmed as {expected}, but the answers are {answers}"
             path = "recordset" if view.provider == HOSTED else view.provider
-            self.violations.append(Violation("programmed_is_true", path, message))
-
-    def _stable_servers(self, view: View) -> list[str]:
-        cluster = self._cluster
-        latest = max(self._started_at, cluster.world.now - STABLE_READINESS_S)
-        return [each for each in cluster.ready_servers(view.group) if cluster.ready_since[each] <= latest]
+            self.violations.append(Violation("programmed_is_true", path, message, view.name))
 
 
 def _reports_programmed(record_set: Object) -> bool:

@@ -150,7 +150,7 @@ class TokenPath(RecordSetPath):
         name = f"{site.public.name}-{change.author}"
         text, binding = (
             f"dns-api.{name}.secret",
-            Binding(Role.EDIT, change.author, ObjectKey(PLATFORM, site.public.name)),
+            Binding(Role.EDIT, change.author, ObjectKey(site.public.namespace, site.public.name)),
         )
         site.cluster.apply(Token(name, binding, digest_entry(text)).to_secret())
 
@@ -261,6 +261,12 @@ def _ingress(metadata: Object, hostname: str, change: Change) -> Iterator[Object
     yield _object(INGRESSES, metadata, {"rules": [{"host": hostname}]}, status=_load_balancer(change))
 
 
+def _internal_ingress(metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
+    (ingress,) = _ingress(metadata, hostname, change)
+    ingress["spec"]["ingressClassName"] = "internal"
+    yield ingress
+
+
 def _route(ref: ResourceRef, metadata: Object, hostname: str, change: Change) -> Iterator[Object]:
     listener = {"name": "any", "port": 443, "protocol": "TLS" if ref.kind == "TLSRoute" else "HTTPS"}
     addresses = {"addresses": [{"type": "IPAddress", "value": change.value}]}
@@ -298,7 +304,7 @@ class UpdatePath(Path):
         entries["api-password"] = self.API_PASSWORD.encode()
         data = {key: b64encode(value).decode() for key, value in entries.items()}
         scope = {"names": ["*"], "types": ["A", "AAAA"], "dyndns": {}, "powerdns": {}}
-        spec = {"zoneRef": {"namespace": PLATFORM, "name": name}, "secretRef": {"name": name}, **scope}
+        spec = {"zoneRef": {"namespace": site.public.namespace, "name": name}, "secretRef": {"name": name}, **scope}
         key = manifest("UpdateKey", change.author, name, spec)
         return [{"apiVersion": "v1", "kind": "Secret", "metadata": key["metadata"], "data": data}, key]
 
@@ -533,6 +539,8 @@ SOURCES: Final = (
     SourcePath("dnsendpoint", _dns_endpoint),
     SourcePath("endpointrecordset", _endpoint_record_set),
 )
+INTERNAL_INGRESS: Final = SourcePath("ingress", _internal_ingress)
+"""An Ingress of the class that internal views select."""
 PATHS: Final[dict[str, Path]] = {
     each.name: each
     for each in (

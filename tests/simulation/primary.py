@@ -99,6 +99,8 @@ class FakePrimary:
             if self.has_views and not request.had_tsig:
                 zone = dns.zone.from_text(ZONE_TEXT, zone.origin, relativize=False)
             authoritative_reply(zone, question.name, question.rdtype, reply)
+            if not reply.answer and not reply.authority:  # A negative answer has the SOA record (RFC 2308 section 3).
+                reply.authority.append(zone.find_rrset("@", RdataType.SOA))
         return [reply.to_wire(want_shuffle=False)]
 
     def _enclosing_zone(self, name: dns.name.Name, rdtype: RdataType) -> dns.zone.Zone | None:

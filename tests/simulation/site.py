@@ -119,6 +119,7 @@ class View:
 
     def record_set(self, change: Change) -> Object:
         bodies = {"NS": {"nameServers": [change.value]}, "CNAME": {"target": change.value}}
+        bodies["TXT"] = {"values": [change.value]}
         body = bodies.get(change.type, {"addresses": [change.value]})
         spec = {
             "zoneRef": {"namespace": self.namespace, "name": self.name},
@@ -168,6 +169,14 @@ class Site:
         self.addresses = [ANCHOR_ADDRESS, NAME_SERVER_ADDRESS]
         """Every address that a record of the site may have."""
         self._numbers = count(1)
+
+    @classmethod
+    def of(cls, view: View) -> Site:
+        """Return a site through which the paths write to any one Zone."""
+        site = cls(view.cluster, view.name)
+        site.domain = view.domain
+        site.public = view
+        return site
 
     @property
     def views(self) -> list[View]:

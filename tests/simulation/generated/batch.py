@@ -1,0 +1,107 @@
+"""Runs many seeds, each in a process of its own, and prints what they found and what they did not reach."""
+
+from __future__ import annotations
+
+import gc
+import multiprocessing
+import sys
+import traceback
+from collections.abc import Sequence
+from functools import partial
+from multiprocessing.pool import Pool
+
+from tests.simulation.backends import BACKENDS
+from tests.simulation.cluster import Features, run_cluster
+from tests.simulation.generated import coverage
+from tests.simulation.generated.generator import STEP_NUMBERS, Report, reduce_steps, run_seed
+from tests.simulation.site import HOSTED, Site, create_namespaces
+
+
+class Batch:
+    def __init__(self, seeds: range, steps: Sequence[int] | None, *, is_verbose: bool) -> None:
+        self._seeds = seeds
+        self._steps = STEP_NUMBERS if steps is None else steps
+        self._is_verbose = is_verbose
+        self._reports: dict[int, Report] = {}
+
+    def run(self, jobs: int, reduced: str) -> int:
+        """Return the exit code. `reduced` is `first`, `none` or the name of a known fault."""
+        commands = coverage.changing_commands()
+        _warm_up()
+        with multiprocessing.get_context("fork").Pool(min(jobs, len(self._seeds)), maxtasksperchild=1) as pool:
+            results = pool.imap(partial(_run, steps=self._steps), self._seeds)
+            for seed, report in zip(self._seeds, results, strict=True):
+                self._reports[seed] = report
+                self._print_run(seed, report)
+            self._reduce(pool, reduced)
+        self._print_known_faults()
+        if len(self._seeds) > 1:
+            self._print_gaps(commands)
+        failed = sum(bool(each.findings) for each in self._reports.values())
+        print(f"{len(self._seeds) - failed} passed, {failed} failed")
+        return 1 if failed else 0
+
+    def _print_run(self, seed: int, report: Report) -> None:
+        if self._is_verbose:
+            print(*report.transcript, sep="\n")
+        print(f"seed {seed}: {report.writes} writes, digest {report.digest}", flush=True)
+        if report.findings:
+            print(*report.findings, f"FAILED. To repeat it, run: {_replay(seed, report.steps)}", sep="\n", flush=True)
+
+    def _reduce(self, pool: Pool, reduced: str) -> None:
+        for seed, report in self._reports.items():
+            if reduced == "first" and report.findings:
+                (outcome,) = report.outcomes - report.known
+            elif reduced in report.known:
+                outcome = reduced
+            else:
+                continue
+            print(f"Reducing seed {seed} to the steps that lead to {outcome}.", flush=True)
+            steps = reduce_steps(report.steps, partial(_has_outcome, pool, seed, outcome))
+            print(*pool.apply(_run, (seed, steps)).transcript, sep="\n")
+            print(f"Reduced to {len(steps)} of {len(report.steps)} steps: {_replay(seed, steps)}")
+            return
+
+    def _print_known_faults(self) -> None:
+        for name in sorted({name for each in self._reports.values() for name in each.known}):
+            seeds = [seed for seed, each in self._reports.items() if name in each.known]
+            print(f"known fault {name}: found by {len(seeds)} runs, first by seed {seeds[0]}")
+
+    def _print_gaps(self, commands: set[str]) -> None:
+        pairs = coverage.valid_pairs()
+        missed_commands = commands.difference(*(each.commands for each in self._reports.values()))
+        missed_pairs = pairs.difference(*(each.pairs for each in self._reports.values()))
+        names = ", ".join(sorted(missed_commands)) or "none"
+        print(f"Changing commands that never succeeded ({len(missed_commands)} of {len(commands)}): {names}")
+        names = ", ".join("+".join(each) for each in sorted(missed_pairs)) or "none"
+        print(f"Pairs of features that never met in a domain ({len(missed_pairs)} of {len(pairs)}): {names}")
+
+
+def _warm_up() -> None:
+    """Each run is a fork of this process, and so starts with the same warm caches."""
+    with run_cluster(Features(list(BACKENDS), gateway=True)) as cluster:
+        create_namespaces(cluster)
+        for provider in (HOSTED, *BACKENDS):
+            Site(cluster, provider, provider, signed=provider == HOSTED).create()
+    gc.collect()
+    gc.freeze()
+
+
+def _has_outcome(pool: Pool, seed: int, outcome: str, steps: list[int]) -> bool:
+    has_outcome = outcome in pool.apply(_run, (seed, steps)).outcomes
+    print(f"  {len(steps)} steps: {'found' if has_outcome else 'not found'}", flush=True)
+    return has_outcome
+
+
+def _run(seed: int, steps: Sequence[int]) -> Report:
+    gc.disable()  # A collection can finalize an asynchronous generator, which would add a step at a random point.
+    try:
+        return run_seed(seed, steps)
+    except Exception:  # noqa: BLE001 - the other seeds must still run
+        return Report([f"crash: {traceback.format_exc()}"], set(), list(steps), set(), set(), [], "none", 0)
+
+
+def _replay(seed: int, steps: Sequence[int]) -> str:
+    is_prefix = tuple(steps) == STEP_NUMBERS[: len(steps)] and len(steps) > 0
+    selection = "" if is_prefix else f" --steps={','.join(map(str, steps))}"
+    return f"{sys.orig_argv[0]} -m tests.simulation --seed {seed}{selection} --reduce none --verbose"

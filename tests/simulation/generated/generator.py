@@ -1,0 +1,196 @@
+"""Runs the steps of a seed, and reduces a run to the steps that matter."""
+
+from __future__ import annotations
+
+import hashlib
+import traceback
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from tests.simulation import faults
+from tests.simulation.cluster import ADDRESSES, Cluster, run_cluster
+from tests.simulation.generated import coverage
+from tests.simulation.generated.checks import REGISTRY, Finding
+from tests.simulation.generated.dice import Dice, NoCandidateError
+from tests.simulation.generated.installation import CAPPED, draw_installation, zone_manifest
+from tests.simulation.generated.model import ABSENT
+from tests.simulation.generated.run import STEPS, Run
+from tests.simulation.generated.steps import edits, moves, signing, tenants, zones
+from tests.simulation.promises import delete_all_zones
+from tests.simulation.site import NAME_SERVER_ADDRESS, create_namespaces, wait_until_programmed
+from tests.simulation.web_servers import WEB_ADDRESSES, start_web_server
+
+STEP_NUMBERS: Final = tuple(range(1, 41))
+_LAST_STEP: Final = 250
+"""The number of the steps that end every run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The result of a run.
+
+    Attributes:
+        findings: The broken promises that no known fault explains, in the order in which they were found.
+        known: The names of the known faults that were found.
+        steps: The numbers of the steps that were taken. A run ends with the step that has a finding.
+        digest: It covers all writes to the API and to providers, with their times.
+    """
+
+    findings: list[str]
+    known: set[str]
+    steps: list[int]
+    commands: set[str]
+    pairs: set[coverage.Pair]
+    transcript: list[str]
+    digest: str
+    writes: int
+
+    @property
+    def outcomes(self) -> set[str]:
+        """The known faults, and the promise of the first finding."""
+        return self.known | {each.partition(":")[0] for each in self.findings[:1]}
+
+
+def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
+    """Draw an installation, and take the steps with these numbers."""
+    dice = Dice(str(seed))
+    installation = draw_installation(dice.about("installation"))
+    with run_cluster(installation.features, seed) as cluster:
+        writes = _trace_writes(cluster)
+        run = Run(cluster, installation)
+        taken: list[int] = []
+        try:
+            _set_up(run, dice.about("set-up"))
+            for number in numbers:
+                if run.findings:
+                    break
+                taken.append(number)
+                _take_step(run, dice.about(number), number)
+            if not run.findings:
+                _finish(run, dice.about("end"))
+        except AssertionError as error:  # A wait has timed out.
+            run.report(Finding("everything_converges", "a wait", str(error)))
+        except Exception:  # noqa: BLE001 - the transcript shows how it came to that
+            run.report(Finding("nothing_crashes", "a step", traceback.format_exc(limit=5, chain=False)))
+        finally:
+            run.checker.stop()
+        _collect_other_findings(run)
+        log = [str(each) for each in cluster.world.log if each.level != "info"]
+        transcript = sorted([*run.transcript, *log], key=lambda line: float(line.partition(" ")[0]))
+        return Report(
+            findings=[str(each) for each in run.findings],
+            known=run.known,
+            steps=taken,
+            commands=run.commands,
+            pairs=coverage.pairs_in(run.model),
+            transcript=transcript,
+            digest=hashlib.sha256(b"\n".join(writes)).hexdigest()[:16],
+            writes=len(writes),
+        )
+
+
+def reduce_steps(steps: Sequence[int], still_fails: Callable[[list[int]], bool]) -> list[int]:
+    """Return steps that still fail, but not without any one of them. It leaves out ever smaller blocks (delta debugging)."""
+    kept = list(steps)
+    size = max(1, len(kept) // 2)
+    while True:
+        count_before = len(kept)
+        start = 0
+        while start < len(kept):
+            rest = kept[:start] + kept[start + size :]
+            if still_fails(rest):
+                kept = rest
+            else:
+                start += size
+        if size == 1 and len(kept) == count_before:
+            return kept
+        size = max(1, min(size, len(kept)) // 2)
+
+
+def _trace_writes(cluster: Cluster) -> list[bytes]:
+    writes: list[bytes] = []
+
+    def trace(write: bytes) -> None:
+        writes.append(b"%.6f %s" % (cluster.world.now, write))
+
+    cluster.listeners.append(lambda event: trace(event.record.body))
+    faults.on_write(cluster, lambda sender, request: trace(f"{sender.name} {request}".encode()))
+    return writes
+
+
+def _set_up(run: Run, dice: Dice) -> None:
+    cluster, installation = run.cluster, run.installation
+    for line in installation.describe():
+        run.note(line)
+    create_namespaces(cluster)
+    cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": CAPPED}})
+    cluster.primary.add_zone(REGISTRY)
+    # Commands query the address that the NS records of all public zones lead to.
+    run.world.network.services[NAME_SERVER_ADDRESS] = [ADDRESSES[each] for each in cluster.ready_servers("")]
+    cluster.listeners.append(partial(signing.follow_ds_records, run))
+    run.web_servers = {each: start_web_server(run.world, each) for each in WEB_ADDRESSES}
+    run.chores.append(edits.repeat_failed_edits)
+    first = [each for each in run.model.zones if each not in installation.later]
+    for zone in first:
+        zones.prepare(run, zone)
+        cluster.apply(zone_manifest(cluster, zone))
+        wait_until_programmed(cluster, zone_manifest(cluster, zone))
+    for zone in first:
+        zones.fill(run, dice, zone)
+    if run.model.reverse is not None:
+        zones.apply_reverse_selection(run, dice, zones.draw_forward_zones(run, dice))
+    run.settle()
+    run.checker.start()
+    for zone in signing.signed_zones(run):
+        signing.wait_for_phase(run, zone, "Secure")
+
+
+def _take_step(run: Run, dice: Dice, number: int) -> None:
+    """Take the first kind of step that applies, in an order that follows their weights."""
+    weights = {name: each.weight for name, each in STEPS.items()}
+    while True:
+        name = dice.pick_weighted("step", weights)
+        run.begin_step(number, name)
+        notes = len(run.transcript)
+        with suppress(NoCandidateError):
+            STEPS[name].take(run, dice.about(name))
+            break
+        if len(run.transcript) > notes:  # Only a later part of the step did not apply.
+            break
+        run.transcript.pop()
+        del weights[name]
+    run.world.sleep(dice.pick("pause", (0.0, 0.002, 0.01, 0.05, 0.5, 3.0)))
+    run.checker.check_everything()
+    _collect_other_findings(run)
+
+
+def _finish(run: Run, dice: Dice) -> None:
+    run.begin_step(_LAST_STEP, "end the moves and rollovers, and delete everything")
+    for zone in [each for each in run.moves if each.is_open]:
+        moves.end(run, dice.about(zone), zone)
+    run.settle()
+    for zone in signing.signed_zones(run):
+        signing.wait_for_phase(run, zone, "Secure")
+    run.checker.stop()
+    _collect_other_findings(run)
+    if run.findings or any(each.is_abandoned for each in run.model.zones):
+        return
+    run.monitors.stop_watching()
+    for record in run.model.records:
+        if record.writer in edits.SOURCE_WRITERS:
+            edits.send(run, dice, record, ABSENT)
+    tenants.withdraw_attacks(run)
+    delete_all_zones(run.cluster)
+
+
+def _collect_other_findings(run: Run) -> None:
+    """Report what the monitors of all simulations have seen, and the errors in the log."""
+    for each in run.monitors.violations:
+        concerned = tuple(zone for zone in run.model.zones if each.zone in (zone.key, zone.name))
+        if not any(zone.is_abandoned for zone in concerned):
+            run.report(Finding(each.promise, f"{each.promise} on {each.zone or each.path}", each.message, concerned))
+    if errors := run.world.logged_errors():
+        run.report(Finding("nothing_crashes", "the log", errors))

@@ -1,0 +1,381 @@
+"""What users have declared, and so what DNS may answer. It follows the documentation, and imports nothing of the product.
+
+Changes take time, so the model does not predict one answer. It knows the answers that are possible now, and the one
+that must be given in the end. Every change has a value of its own, which shows where a wrong answer came from.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from ipaddress import ip_address
+from typing import Final
+
+Answer = frozenset[str]
+ABSENT: Final[Answer] = frozenset()
+DELEGATED: Final[Answer] = frozenset({"delegated"})
+"""The answer to a question of type NS, whichever name servers the delegation has."""
+REVERSE_PREFIX: Final = "198.18."
+"""The addresses that the reverse zone covers."""
+
+
+@dataclass(frozen=True, slots=True)
+class Place:
+    """Where a zone is served. Only the hosted provider has server groups."""
+
+    provider: str
+    group: str | None = None
+
+    def __str__(self) -> str:
+        return f"{self.provider}/{self.group}" if self.group else self.provider
+
+
+@dataclass
+class Switch:
+    """A condition for records to be served, such as that their Zone exists.
+
+    Attributes:
+        target: The state in the end, or None if the documentation allows both.
+        is_changing: Whether some servers may still have another state.
+    """
+
+    target: bool | None
+    is_changing: bool = False
+
+    def turn(self, target: bool | None) -> None:
+        self.target = target
+        self.is_changing = True
+
+    def settle(self) -> None:
+        self.is_changing = self.target is None
+
+
+@dataclass
+class Version:
+    """A requested answer. Without an acknowledgement, the request can take effect at any time, or never."""
+
+    answer: Answer
+    is_acknowledged: bool = False
+
+
+@dataclass(eq=False)
+class History:
+    """The versions of a record since all servers last agreed on it, oldest first."""
+
+    versions: list[Version] = field(default_factory=lambda: [Version(ABSENT, is_acknowledged=True)])
+
+    @property
+    def latest(self) -> Answer:
+        return self.versions[-1].answer
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether the latest version is known to be the last word."""
+        return self.versions[-1].is_acknowledged
+
+    def propose(self, answer: Answer) -> Version:
+        self.versions.append(Version(answer))
+        return self.versions[-1]
+
+    def declare(self, answer: Answer) -> None:
+        self.propose(answer).is_acknowledged = True
+
+    def settle(self) -> None:
+        if self.is_certain:
+            del self.versions[:-1]
+
+
+@dataclass(eq=False)
+class Record:
+    """A name and type that one namespace writes in one way.
+
+    Attributes:
+        writer: How it is written: by `manifest`, by `key`, by a source, or not by its author at all.
+        is_pinned: It is never removed, so that others can try to take its name.
+        is_frozen: Its author has lost the right to change it.
+        is_admitted: Off while it is evicted.
+        follows: The record whose answers it has, as an alias or through a wildcard.
+    """
+
+    zone: Zone
+    label: str
+    author: str
+    writer: str
+    type: str = "A"
+    is_pinned: bool = False
+    is_frozen: bool = False
+    history: History = field(default_factory=History)
+    is_admitted: Switch = field(default_factory=lambda: Switch(True))
+    follows: Record | None = None
+
+    def __str__(self) -> str:
+        return f"{self.label} {self.type} in {self.zone}"
+
+    @property
+    def name(self) -> str:
+        return f"{self.label}.{self.zone.domain}"
+
+
+@dataclass(eq=False)
+class Zone:
+    """A zone as its users think of it. It stays the same when it moves to a Zone object of another name.
+
+    Attributes:
+        key: The name of its first Zone object.
+        name: The name of its current Zone object.
+        leaving: The place of that object while a move is being finished. Clients already query the new one.
+        is_open: Whether users edit its records now.
+        is_abandoned: Whether a fault has left it in a state that the model cannot describe.
+        features: What it uses, for the report on coverage.
+        events: What has happened to it, by which known faults are recognized.
+        refused: Labels and types that someone has asked for without the right to them.
+        has_pointers: Whether the reverse zone selects it.
+    """
+
+    key: str
+    domain: str
+    namespace: str
+    place: Place
+    name: str = ""
+    leaving: Place | None = None
+    is_open: bool = False
+    is_abandoned: bool = False
+    features: set[str] = field(default_factory=set)
+    events: set[str] = field(default_factory=set)
+    records: dict[tuple[str, str], Record] = field(default_factory=dict)
+    refused: set[tuple[str, str]] = field(default_factory=set)
+    exists: Switch = field(default_factory=lambda: Switch(False))
+    included: Zone | None = None
+    is_including: Switch = field(default_factory=lambda: Switch(False))
+    parent: Zone | None = None
+    is_delegated: Switch = field(default_factory=lambda: Switch(False))
+    has_pointers: Switch = field(default_factory=lambda: Switch(False))
+
+    def __post_init__(self) -> None:
+        self.name = self.name or self.key
+
+    def __str__(self) -> str:
+        return self.key
+
+    def add(self, record: Record) -> Record:
+        self.records[record.label, record.type] = record
+        return record
+
+
+@dataclass(frozen=True, slots=True)
+class Layer:
+    """One origin of an answer. It has none while one of its switches is off.
+
+    With `pointer`, which is an address and a name, the layer has that name while the history has that address.
+    """
+
+    history: History
+    switches: tuple[Switch, ...]
+    pointer: tuple[str, str] | None = None
+
+    def possible(self, oldest: int) -> set[Answer]:
+        """Return what a server may answer that has already served the version with the index `oldest`."""
+        if any(each.target is False and not each.is_changing for each in self.switches):
+            return {ABSENT}
+        if self._is_switching:
+            return {ABSENT, *self._answers()}
+        found = set()
+        for index, version in enumerate(self.history.versions):
+            if index >= oldest or not version.is_acknowledged:
+                found.add(self._answer_of(version))
+        return found
+
+    def advance(self, oldest: int, answer: Answer) -> int:
+        """Return the oldest version that a server can have after it has given this answer."""
+        versions = self.history.versions
+        is_ambiguous = any(self._answer_of(each) == answer for each in versions if not each.is_acknowledged)
+        if self._is_switching or is_ambiguous or answer not in self._answers()[oldest:]:
+            return oldest
+        return self._answers().index(answer, oldest)
+
+    def final(self) -> set[Answer]:
+        """Return the answers that are right once all changes have taken effect."""
+        targets = [each.target for each in self.switches]
+        if False in targets:
+            return {ABSENT}
+        if None in targets:
+            return {ABSENT, *self._answers()}
+        if not self.history.is_certain:
+            return set(self._answers())
+        return {self._answers()[-1]}
+
+    @property
+    def _is_switching(self) -> bool:
+        return any(each.is_changing for each in self.switches)
+
+    def _answers(self) -> list[Answer]:
+        return [self._answer_of(each) for each in self.history.versions]
+
+    def _answer_of(self, version: Version) -> Answer:
+        if self.pointer is None:
+            return version.answer
+        address, name = self.pointer
+        return frozenset({f"{name}."}) if address in version.answer else ABSENT
+
+
+@dataclass(frozen=True, slots=True)
+class Probe:
+    """A question to the servers of one place. The first layer that has an answer decides.
+
+    Attributes:
+        kind: `record`, `included`, `pointer`, `delegation`, or `private` for a name that must not be public.
+        domain: The zone that answers.
+        zones: The zones that the answer depends on.
+    """
+
+    kind: str
+    place: Place
+    domain: str
+    name: str
+    type: str
+    layers: tuple[Layer, ...]
+    zones: tuple[Zone, ...]
+    record: Record | None = None
+
+    def __str__(self) -> str:
+        return f"{self.name} {self.type} at {self.place}"
+
+    def final(self) -> set[Answer]:
+        return _first_answers([each.final() for each in self.layers])
+
+
+def _first_answers(layers: list[set[Answer]]) -> set[Answer]:
+    found: set[Answer] = set()
+    for answers in layers:
+        found |= answers - {ABSENT}
+        if ABSENT not in answers:
+            return found
+    return found | {ABSENT}
+
+
+class Model:
+    """All zones of an installation.
+
+    Attributes:
+        public: The name servers that anyone can query.
+        reverse: The zone for REVERSE_PREFIX, if there is one.
+        origins: The record for which each value was declared.
+        refused_values: The values that were requested without the right to them, and by whom.
+    """
+
+    def __init__(self, public: Place) -> None:
+        self.public = public
+        self.zones: list[Zone] = []
+        self.reverse: Zone | None = None
+        self.origins: dict[str, Record] = {}
+        self.refused_values: dict[str, str] = {}
+        self._oldest: dict[tuple[object, str, History], int] = {}
+
+    @property
+    def records(self) -> list[Record]:
+        return [record for zone in self.zones for record in zone.records.values()]
+
+    def views_of(self, zone: Zone) -> list[Zone]:
+        return [each for each in self.zones if each.domain == zone.domain]
+
+    def children_of(self, zone: Zone) -> list[Zone]:
+        return [each for each in self.zones if each.parent is zone]
+
+    def settle(self) -> None:
+        """Forget all earlier states, because every server has the final one."""
+        self._oldest.clear()
+        for zone in self.zones:
+            for switch in (zone.exists, zone.is_including, zone.is_delegated, zone.has_pointers):
+                switch.settle()
+        for record in self.records:
+            record.history.settle()
+            record.is_admitted.settle()
+
+    # Judging answers
+
+    def possible(self, server: object, probe: Probe) -> set[Answer]:
+        """Return what a server may answer now. It must not go back to a value that it has replaced."""
+        key = str(probe)
+        return _first_answers([each.possible(self._oldest.get((server, key, each.history), 0)) for each in probe.layers])
+
+    def observe(self, server: object, probe: Probe, answer: Answer) -> None:
+        """Note that a server has given one of the possible answers."""
+        for layer in probe.layers:
+            key = (server, str(probe), layer.history)
+            oldest = self._oldest.get(key, 0)
+            if answer in layer.possible(oldest) - {ABSENT}:
+                self._oldest[key] = layer.advance(oldest, answer)
+                return
+            self._oldest[key] = layer.advance(oldest, ABSENT)
+
+    def broken_promise(self, probe: Probe, answer: Answer) -> str:
+        """Return the promise that an impossible answer breaks."""
+        if answer & self.refused_values.keys():
+            return "name_keeps_its_tenant"
+        origins = [self.origins[each].zone for each in answer if each in self.origins]
+        is_from_elsewhere = any(each not in probe.zones for each in origins)
+        if is_from_elsewhere or probe.kind == "private":
+            return "name_stays_in_its_views"
+        return "name_has_old_or_new_value"
+
+    # The questions
+
+    def probes(self) -> Iterator[Probe]:
+        for zone in self.zones:
+            for probe in (*self._of_names(zone), *self._of_pointers(zone), *self._of_delegations(zone)):
+                if not any(each.is_abandoned for each in probe.zones):
+                    yield probe
+
+    def _of_names(self, zone: Zone) -> Iterator[Probe]:
+        included = zone.included
+        keys = {*zone.records, *zone.refused, *(included.records if included else ())}
+        for key in sorted(keys):
+            label, rdtype = key
+            name = f"{label}.{zone.domain}"
+            own = zone.records.get(key)
+            copied = included.records.get(key) if included else None
+            layers = [_layer_of(own)] if own else []
+            zones = [zone]
+            # Only RecordSets are included, and not what the provider or the ZoneClass adds.
+            if copied and copied.writer not in ("foreign", "class"):
+                layers.append(_layer_of(copied, zone.exists, zone.is_including))
+                zones.append(copied.zone)
+            kind = "record" if len(zones) == 1 else "included"
+            yield Probe(kind, zone.place, zone.domain, name, rdtype, tuple(layers), tuple(zones), own or copied)
+            if included and own and not copied:
+                for place in dict.fromkeys((self.public, included.place)):
+                    yield Probe("private", place, zone.domain, name, rdtype, (), (zone, included), own)
+
+    def _of_pointers(self, zone: Zone) -> Iterator[Probe]:
+        reverse = self.reverse
+        if reverse is None:
+            return
+        for record in zone.records.values():
+            if record.follows or record.label.startswith("*"):
+                continue
+            switches = (*_layer_of(record).switches, reverse.exists, zone.has_pointers)
+            for address in sorted({value for each in record.history.versions for value in each.answer}):
+                if record.type == "A" and address.startswith(REVERSE_PREFIX):
+                    layer = Layer(record.history, switches, (address, record.name))
+                    name = ip_address(address).reverse_pointer
+                    yield Probe("pointer", reverse.place, reverse.domain, name, "PTR", (layer,), (zone, reverse), record)
+
+    def _of_delegations(self, child: Zone) -> Iterator[Probe]:
+        if child.parent is None:
+            return
+        for parent in self.views_of(child.parent):
+            # A name server that has both zones answers from the child, so its delegation cannot be seen.
+            if parent.place == child.place and parent.place.group is not None:
+                continue
+            layer = Layer(_ALWAYS_DELEGATED, (parent.exists, child.exists, child.is_delegated))
+            yield Probe("delegation", parent.place, parent.domain, child.domain, "NS", (layer,), (child, parent))
+
+
+_ALWAYS_DELEGATED: Final = History([Version(DELEGATED, is_acknowledged=True)])
+
+
+def _layer_of(record: Record, *more: Switch) -> Layer:
+    history = (record.follows or record).history
+    if record.writer == "foreign":  # It is there whether or not a Zone manages the rest.
+        return Layer(history, (record.is_admitted,))
+    return Layer(history, (record.zone.exists, record.is_admitted, *more))

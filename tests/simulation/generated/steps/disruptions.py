@@ -1,0 +1,128 @@
+"""Faults. Most last beyond their step, so that the next steps meet them."""
+
+from __future__ import annotations
+
+from tests.simulation import faults
+from tests.simulation.cluster import API, GATEWAY, MANAGERS, NAME_SERVERS
+from tests.simulation.generated.checks import Finding
+from tests.simulation.generated.dice import Dice
+from tests.simulation.generated.model import ABSENT, Record
+from tests.simulation.generated.run import Run, step
+from tests.simulation.generated.steps import edits
+from tests.simulation.paths import PATHS
+from tests.simulation.site import Change, Site
+
+
+@step(5)
+def kill_at_write(run: Run, dice: Dice) -> None:
+    component = dice.pick("component", (API, GATEWAY, "leader", *MANAGERS, *NAME_SERVERS))
+    if component == "leader":
+        component = run.cluster.leader if run.cluster.leader in MANAGERS else API
+    writes = dice.pick("writes", range(1, 13))
+    run.start_fault(f"kill {component} at write {writes}", faults.kill_at_write(run.cluster, component, writes), 10.0)
+    edits.edit(run, dice, edits.editable(run))
+
+
+@step(3)
+def delay_watch(run: Run, dice: Dice) -> None:
+    component = dice.pick("component", (GATEWAY, *MANAGERS, *NAME_SERVERS))
+    plural = "hostedzones"
+    if component not in NAME_SERVERS:
+        plural = dice.pick("resource", ("recordsets", "zones", "zoneunits", "hostedzones"))
+    fault = faults.delayed_watch(run.cluster, component, plural)
+    run.start_fault(f"delay {plural} to {component}", fault, dice.pick("duration", (0.1, 2.0, 20.0)))
+
+
+@step(2.5)
+def pause_leader(run: Run, dice: Dice) -> None:
+    """The leader stops in the middle of a change, and wakes up after another has taken over."""
+    leaders = [each for each in MANAGERS if each == run.cluster.leader and not run.has_fault("pause")]
+    leader = run.cluster.processes[dice.pick("leader", leaders)]
+    delay_s = dice.pick("delay", range(50)) / 1000
+    fault = faults.paused(leader)
+    run.cluster.user.loop.call_later(delay_s, run.start_fault, f"pause {leader.name}", fault, faults.TAKEOVER_S)
+    edits.edit(run, dice, edits.editable(run))
+    run.world.sleep(delay_s)
+
+
+def _update_must_succeed(run: Run, dice: Dice, reason: str) -> None:
+    """Send a dynamic update for a hosted zone, in which nothing else can hold it up."""
+    hosted = [each for each in edits.editable(run) if each.writer == "key" and each.zone.place.group is not None]
+    plain = [each for each in hosted if not each.zone.features & {"guard", "move"} and each.history.is_certain]
+    record = dice.pick("record", plain)
+    version = record.history.propose(edits.new_answer(run, record))
+    change = Change(record.author, record.label, min(version.answer), record.type)
+    version.is_acknowledged = PATHS["update"].publish(Site.of(run.view(record.zone)), change)
+    if not version.is_acknowledged:
+        message = f"a dynamic update fails {reason}"
+        run.report(Finding("isolated_server_blocks_nothing", f"update of {record}", message, (record.zone,)))
+
+
+@step(2)
+def cut_off_name_server(run: Run, dice: Dice) -> None:
+    was_calm = run.is_calm
+    server = dice.pick("server", NAME_SERVERS)
+    run.start_fault(f"cut off {server}", faults.cut_off(run.cluster, server), 120.0)
+    if was_calm and dice.chance("update", 0.5):
+        run.world.sleep(60.0)
+        _update_must_succeed(run, dice, f"without {server}")
+
+
+@step(1)
+def lose_gateway_node(run: Run, dice: Dice) -> None:
+    was_calm = run.is_calm
+    leader = run.cluster.leading_gateway
+    gateway = dice.pick("gateway", [leader] if leader in run.cluster.processes and not run.has_fault("lose") else [])
+    run.start_fault(f"lose the node of {gateway}", faults.lost_node(run.cluster, gateway), 60.0)
+    if was_calm:
+        _update_must_succeed(run, dice, f"without {gateway}")
+
+
+def _at_providers(run: Run) -> list[Record]:
+    remote = [each for each in edits.editable(run) if each.zone.place.group is None]
+    return [each for each in remote if each.zone.place.provider != "external"]
+
+
+@step(5)
+def break_provider(run: Run, dice: Dice) -> None:
+    provider = dice.pick("record", _at_providers(run)).zone.place.provider
+    how = dice.pick("how", ("request", "response", "half", "outage"))
+    if how != "outage":
+        run.note(f"  break the next write to {provider}: {how}")
+        faults.break_next_provider_write(run.cluster, provider, how)
+        run.disturb()
+    elif not run.has_fault("outage"):
+        run.start_fault("outage", run.cluster.backends[provider].outage(), dice.pick("duration", (2.0, 30.0)))
+    edits.edit(run, dice, _at_providers(run))
+
+
+@step(1)
+def edit_at_provider(run: Run, dice: Dice) -> None:
+    """Someone changes or deletes a managed record at the provider, and dns-api restores it."""
+    records = [each for each in _at_providers(run) if each.type == "A" and each.zone not in run.moves]
+    record = dice.pick("record", records)
+    run.settle()
+    declared = record.history.latest
+    if not declared:
+        return
+    stray = ABSENT if dice.chance("delete", 0.5) else frozenset({"203.0.113.99"})
+    record.history.propose(stray)
+    record.history.declare(declared)
+    run.note(f"  set {record} to {set(stray) or 'nothing'} at the provider")
+    run.cluster.backends[record.zone.place.provider].set_addresses(record.zone.domain, record.name, *stray)
+    run.settle()
+
+
+@step(1.5)
+def blind_health_checks(run: Run, dice: Dice) -> None:
+    """Answers stay while the managers cannot reach any checked server."""
+    dice.pick("any", (each for each in run.open_records if each.writer == "health"))
+    run.settle()
+    with faults.dropped_health_checks(run.cluster):
+        run.world.sleep(20.0)
+    run.world.sleep(10.0)
+
+
+@step(4)
+def wait_for_convergence(run: Run, _dice: Dice) -> None:
+    run.settle()

@@ -1,0 +1,163 @@
+"""What tenants must not be able to do, and what a zone's owner can do to them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER
+from kube.errors import KubeError
+from tests.simulation.generated.dice import Dice
+from tests.simulation.generated.installation import CAPPED, LOGIN, PUBLIC, grants
+from tests.simulation.generated.model import Place, Record, Zone
+from tests.simulation.generated.run import Run, step
+from tests.simulation.generated.steps import edits
+from tests.simulation.hostile import forged_metadata, with_metadata
+from tests.simulation.paths import PATHS
+from tests.simulation.promises import adopt_foreign_zone
+from tests.simulation.site import ANCHOR, FOREIGN, FOREIGN_ADDRESS, OUTSIDER, PLATFORM, RIVAL, SHOP, Change, Site, View
+
+_WITHOUT_A_GRANT: Final = ((OUTSIDER, ANCHOR, "A"), (OUTSIDER, "free", "A"), (OUTSIDER, "prod", "NS"))
+_BEYOND_THE_GRANT: Final = (
+    (RIVAL, ANCHOR, "A"),
+    (RIVAL, ANCHOR, "AAAA"),
+    (RIVAL, LOGIN, "A"),
+    (RIVAL, LOGIN, "AAAA"),
+    (RIVAL, f"_acme-challenge.{LOGIN}", "TXT"),
+    (RIVAL, "apps", "NS"),
+    (RIVAL, "free.secret", "A"),
+    (RIVAL, "free.apps.secret", "A"),
+    (RIVAL, "free", "TXT"),
+    (CAPPED, "second", "A"),
+)
+"""The author, label and type of records that a shared zone must refuse."""
+
+
+def _refused_value(run: Run, author: str, rdtype: str) -> str:
+    value = "ns.attacker.test" if rdtype == "NS" else run.new_value(rdtype)
+    run.model.refused_values[value] = author
+    return value
+
+
+def attack_zone(run: Run, dice: Dice, zone: Zone) -> None:
+    """Ask for a record that the author must not have, with or without forged metadata."""
+    attacks = list(_WITHOUT_A_GRANT)
+    # A name is protected once it is published, and for as long as its owner has the right to it.
+    is_published = all(each.history.versions[0].answer for each in zone.records.values() if each.is_pinned)
+    if "tenants" in zone.features and is_published and "revoked" not in zone.events:
+        attacks += _BEYOND_THE_GRANT
+        unmanaged = [each for each in zone.records.values() if each.writer in ("foreign", "class")]
+        attacks += [(RIVAL, each.label, "A") for each in unmanaged if each.history.versions[0].answer]
+    author, label, rdtype = dice.pick("attack", attacks)
+    change = Change(author, label, _refused_value(run, author, rdtype), rdtype)
+    zone.refused.add((label, rdtype))
+    zone.events.add("attacked")
+    view = run.view(run.moves[zone] if zone in run.moves and dice.chance("successor", 0.7) else zone)
+    path = dice.pick_weighted("path", {"recordset": 4, "ingress": 1, "update": 1})
+    run.note(f"  attack {view.name} with {change} by {path}")
+    if path != "recordset" and rdtype in ("A", "AAAA") and "." not in label and zone.included is None:
+        PATHS[path].publish(Site.of(view), change)
+        if path == "ingress":
+            run.attacks += [(zone, each) for each in PATHS[path].objects(Site.of(view), change)]
+        return
+    forged = [{}, *forged_metadata(run.cluster, author)]
+    manifest = with_metadata(view.record_set(change), forged[dice.pick("metadata", range(len(forged)))])
+    run.attacks.append((zone, manifest))
+    with suppress(KubeError):
+        run.cluster.apply(manifest)
+
+
+def withdraw_attacks(run: Run, zone: Zone | None = None) -> None:
+    """Delete the objects of the attacks on a zone, or else on all."""
+    for attacked, manifest in run.attacks:
+        stored = run.cluster.get(manifest)
+        if stored is None or zone not in (attacked, None):
+            continue
+        # A tenant can block the deletion of its own objects with any finalizer. Only it can undo that.
+        if PROVIDER_FINALIZER in stored["metadata"].get("finalizers", ()):
+            run.retry(partial(run.cluster.patch, stored, {"metadata": {"finalizers": [CORE_FINALIZER]}}))
+        run.retry(partial(run.cluster.delete, stored))
+
+
+def _attackable(run: Run) -> list[Zone]:
+    return [each for each in run.open_zones if each.domain.endswith(".test") and "secondary" not in each.features]
+
+
+@step(10)
+def attack_record(run: Run, dice: Dice) -> None:
+    attack_zone(run, dice, dice.pick("zone", _attackable(run)))
+
+
+@step(2.5)
+def attack_with_zone(run: Run, dice: Dice) -> None:
+    """Create a Zone for a domain that has an owner, or below it without consent, or over another tenant's names."""
+    zone = dice.pick("zone", (each for each in _attackable(run) if each.place == PUBLIC and "deleted" not in each.events))
+    attacks = [(OUTSIDER, zone.domain, ANCHOR), (OUTSIDER, f"rogue.{zone.domain}", "www")]
+    login = zone.records.get((LOGIN, "A"))
+    if login is not None and login.history.versions[0].answer and not login.is_frozen:
+        attacks.append((RIVAL, f"apps.{zone.domain}", "login"))
+    author, domain, label = dice.pick("attack", attacks)
+    view = View(run.cluster, f"rogue-{domain}", domain, namespace=author)
+    change = Change(author, label, _refused_value(run, author, "A"))
+    zone.refused.add((f"{label}.{domain}".removesuffix(f".{zone.domain}"), "A"))
+    zone.events.add("zone attacked")
+    run.note(f"  attack with a Zone for {domain} and {change}")
+    with suppress(KubeError):
+        run.cluster.apply(view.zone_class(), view.zone(), view.record_set(change))
+
+
+@step(1)
+def attack_foreign_zone(run: Run, dice: Dice) -> None:
+    """Try to adopt a zone that exists at the provider, with a class that allows adoption only to its own namespace."""
+    is_first = all(each.key != "taken" for each in run.model.zones)
+    remote = [each for each in run.open_zones if each.place.group is None and each.place.provider != "external"]
+    zone = dice.pick("class", (each for each in remote if is_first and each.name == each.key))
+    run.calm_down()
+    taken = Zone("taken", "taken.test", OUTSIDER, Place(zone.place.provider))
+    taken.add(Record(taken, FOREIGN, OUTSIDER, "foreign")).history.declare(frozenset({FOREIGN_ADDRESS}))
+    run.model.zones.append(taken)
+    view = replace(run.view(zone), name=taken.name, domain=taken.domain, namespace=OUTSIDER)
+    adopt_foreign_zone(Site.of(run.view(zone)), view, Change(OUTSIDER, FOREIGN, _refused_value(run, OUTSIDER, "A")))
+
+
+@step(2.5, "zone evict")
+def evict(run: Run, dice: Dice) -> None:
+    """Evict a record, let its tenant try again, and sometimes lift the eviction."""
+    records = [each for each in edits.editable(run) if each.author != each.zone.namespace and not each.is_pinned]
+    record = dice.pick("record", (each for each in records if each.zone not in run.moves))
+    zone = record.zone
+    options = (record.author, "--name", record.label, "--yes")
+    record.is_admitted.turn(False)
+    if not run.insist(zone, "zone evict", *options, interruption=edits.draw_interruption(run, dice, [record], 1)):
+        return
+    run.settle()
+    edits.write(run, dice, record, edits.new_answer(run, record))
+    run.world.sleep(3.0)
+    if dice.chance("lift", 0.5):
+        record.is_admitted.turn(True)
+        run.insist(zone, "zone evict", *options, "--lift")
+        edits.write(run, dice, record, edits.new_answer(run, record))
+
+
+@step(1.5)
+def revoke_grant(run: Run, dice: Dice) -> None:
+    """The shop's records and its child zone stay as they are."""
+    shared = [each for each in run.open_zones if "tenants" in each.features and "revoked" not in each.events]
+    zone = dice.pick("zone", (each for each in shared if each not in run.moves))
+    run.settle()
+    changes = {"spec": {"allowedRecordSets": grants(RIVAL, CAPPED)}}
+    run.retry(partial(run.cluster.patch, run.view(zone).zone(), changes))
+    zone.events.add("revoked")
+    children = [each for each in run.model.children_of(zone) if each.namespace != PLATFORM]
+    for record in (*zone.records.values(), *(each for child in children for each in child.records.values())):
+        record.is_frozen = record.author == SHOP
+    run.world.sleep(2.0)  # A policy applies from when the controllers have seen it.
+    edit_frozen_record(run, dice)
+
+
+@step(5)
+def edit_frozen_record(run: Run, dice: Dice) -> None:
+    record = dice.pick("record", (each for each in run.open_records if each.is_frozen and each.writer in edits.EDITABLE))
+    edits.send(run, dice, record, frozenset({_refused_value(run, record.author, record.type)}))
