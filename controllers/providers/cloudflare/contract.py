@@ -199,14 +199,6 @@ class RecordSetData(Model):
     records: Annotated[
         tuple[RecordInfo, ...], Field(description="The managed records.", json_schema_extra={"uniqueItems": True})
     ] = ()
-    record_ids: Annotated[
-        tuple[str, ...],
-        Field(
-            alias="recordIDs",
-            description="Deprecated: use records. Only earlier versions write this field.",
-            json_schema_extra=_id_list_schema("Identifier of a record."),
-        ),
-    ] = ()
 
 
 MIN_TTL_S: Final = 60

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 from controllers.providers.cloudflare.codec import is_valid_id
@@ -16,7 +16,6 @@ from controllers.providers.shared.lifecycle.state import (
     ZoneState,
 )
 from controllers.providers.shared.status import ProviderFields
-from kube.objects import ObjectKey
 from kube.timestamp import format_micro_time, parse_time
 
 
@@ -41,13 +40,9 @@ class CloudflareFormat(StateFormat):
             return StoredZone(unit_state={"creatingZone": {"since": state.creation_token}})
         return StoredZone(public_data, {"account": state.account} if state.account is not None else {})
 
-    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
-        earlier_intents = _load_earlier_intents(zone.unit_state)
-        states = []
-        for item, stored in entries:
-            intent = _load_intent(_as_mapping(stored.state.get("creating"))) or earlier_intents.get(item.key)
-            states.append(RecordSetState(ids=_load_ids(stored.data), intent=intent))
-        return states
+    def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
+        intent = _load_intent(_as_mapping(stored.state.get("creating")))
+        return RecordSetState(ids=_load_ids(stored.data), intent=intent)
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         data = {"records": [{"id": each} for each in state.ids]} if state.ids else {}
@@ -63,8 +58,7 @@ class CloudflareFormat(StateFormat):
 
 
 def _load_ids(data: ProviderFields) -> tuple[str, ...]:
-    earlier_ids = _as_list(data.get("recordIDs"))  # written by earlier versions
-    ids = [_as_mapping(each).get("id") for each in _as_list(data.get("records"))] or earlier_ids
+    ids = [_as_mapping(each).get("id") for each in _as_list(data.get("records"))]
     return tuple(each for each in ids if isinstance(each, str) and is_valid_id(each))
 
 
@@ -73,14 +67,6 @@ def _load_intent(fields: Mapping[str, Any]) -> Intent | None:
     if since is None or last is None:
         return None
     return Intent(tuple(map(str, _as_list(fields.get("records")))), since, last)
-
-
-def _load_earlier_intents(unit_state: ProviderFields) -> dict[ObjectKey, Intent | None]:
-    """Read the intents that earlier versions stored in the main ZoneUnit instead of with each RecordSet."""
-    return {
-        ObjectKey(str(each.get("recordSetNamespace")), str(each.get("recordSetName"))): _load_intent(each)
-        for each in map(_as_mapping, _as_list(unit_state.get("creatingRecords")))
-    }
 
 
 def _as_mapping(value: object) -> Mapping[str, Any]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, Final
 
 from controllers.api.routing import MAX_MEMBERS
@@ -59,15 +59,13 @@ class Route53Format(StateFormat):
             fields["pendingRecordSetChange"] = {"changeIDs": list(state.record_changes)}
         return StoredZone(public_data, unit_state=fields)
 
-    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
-        return [_load_record_set(item, stored.state) for item, stored in entries]
+    def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
+        return _load_record_set(item, stored.state)
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         fields: dict[str, Any] = {"hostedZoneID": state.zone_id, "name": item.name, "type": item.source.type.value}
         simple_id = RecordKey(*item.name_and_type).id
         if isinstance(item.desired, tuple) or any(each != simple_id for each in state.ids):
-            # The `intent` keeps an earlier version, which knows no routing policies, from claiming the name and type.
-            fields["intent"] = OWNS_NOTHING
             fields["setIdentifiers"] = [each[len(simple_id) + 1 :] for each in state.ids]  # Empty for simple routing.
             if state.intent is not None:
                 fields["setIntents"] = list(state.intent.fingerprints[-MAX_MEMBERS:])

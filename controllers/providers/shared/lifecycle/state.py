@@ -7,7 +7,6 @@ intent that was saved before it was created.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import StrEnum
@@ -117,8 +116,7 @@ class StateFormat(Protocol):
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
         """`public_data` is that of the `RemoteZone` when it was last read."""
 
-    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
-        """Return the state of each entry, in order."""
+    def load_record_set(self, item: Item, stored: Stored) -> RecordSetState: ...
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         """Not called for an empty state."""
@@ -130,7 +128,7 @@ T = TypeVar("T")
 
 
 class DefaultFormat(StateFormat):
-    """The format for providers that have no earlier one to stay compatible with. Its keys are the field names above."""
+    """The format for providers that need not read the state of the Go dns-api. Its keys are the field names above."""
 
     def load_zone(self, stored: StoredZone) -> ZoneState:
         return _load(_ZONE_STATE, stored.unit_state, ZoneState())
@@ -138,8 +136,8 @@ class DefaultFormat(StateFormat):
     def dump_zone(self, state: ZoneState, public_data: ProviderFields) -> StoredZone:
         return StoredZone(public_data, unit_state=_dump(_ZONE_STATE, state))
 
-    def load_record_sets(self, entries: Sequence[tuple[Item, Stored]], zone: StoredZone) -> list[RecordSetState]:
-        return [_load(_RECORD_SET_STATE, stored.state, NO_RECORDS) for _, stored in entries]
+    def load_record_set(self, item: Item, stored: Stored) -> RecordSetState:
+        return _load(_RECORD_SET_STATE, stored.state, NO_RECORDS)
 
     def dump_record_set(self, item: Item, state: RecordSetState) -> Stored:
         return Stored(state=_dump(_RECORD_SET_STATE, state))

@@ -224,7 +224,7 @@ class Steps:
             return True
         if self.access.settings is not None:
             return self.access.settings.parameters.zone_deletion_policy is DeletionPolicy.RETAIN
-        # Earlier versions did not save the policy. An invalid ZoneClass can be repaired, but a deleted one is not expected back.
+        # The Go dns-api does not save the policy. An invalid ZoneClass can be repaired, but a deleted one is not expected back.
         return self.access.accepted.reason is Reason.ZONE_CLASS_NOT_RESOLVED
 
     def _emit_zone_retained(self) -> None:

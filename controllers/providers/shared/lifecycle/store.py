@@ -99,8 +99,7 @@ class StatusStore:
         self.items = [item for part in items_by_part for item in part]
         self.zone = state_format.load_zone(stored_zone)
         self.saved_class: SavedClass | None = None
-        states = state_format.load_record_sets([(item, self._stored(item)) for item in self.items], stored_zone)
-        self.record_sets = {item.key: state for item, state in zip(self.items, states, strict=True)}
+        self.record_sets = {item.key: state_format.load_record_set(item, self._stored(item)) for item in self.items}
         self.ttl_adjustments = {
             item.key: adjustment
             for item in self.items

@@ -196,7 +196,7 @@ class ZoneManager:
     async def _maintain(self, zone: RemoteZone) -> ZoneOutcome:
         """Configure a managed zone, and wait for its creation to propagate."""
         self.store.observe_zone(zone)
-        # Earlier versions did not save the account.
+        # The Go dns-api does not save the account.
         self.store.zone = state = replace(self.store.zone, account=self.backend.account_id)
         await self.backend.configure_zone(zone, created=state.recreate)
         if state.zone_change is not None:

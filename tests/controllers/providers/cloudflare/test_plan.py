@@ -14,7 +14,7 @@ from controllers.providers.cloudflare.codec import ApiChange, CloudflareRecord
 from controllers.providers.cloudflare.state import CloudflareFormat
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.plan import Plan
-from controllers.providers.shared.lifecycle.state import Intent, RecordSetState, Stored, StoredZone
+from controllers.providers.shared.lifecycle.state import Intent, RecordSetState, Stored
 from controllers.providers.shared.status import invalid_item_result
 from tests.controllers.providers.cloudflare.builders import (
     CODEC,
@@ -155,15 +155,16 @@ def test_long_validation_message_is_truncated() -> None:
     )
 
 
-def test_intents_of_earlier_versions_move_to_the_record_set() -> None:
+def test_intent_is_stored_with_its_record_set() -> None:
     www, state_format = a("www"), CloudflareFormat()
-    times = {"since": "2026-11-30T12:00:00.000000Z", "last": "2026-11-30T12:01:00.000000Z"}
-    earlier = {"recordSetNamespace": "team", "recordSetName": "www-a", "records": ["a", "b"], **times}
-    zone = StoredZone(unit_state={"creatingRecords": [earlier, {"since": 3}]})
-    (state,) = state_format.load_record_sets([(www, Stored())], zone)
-    assert state.intent == Intent(("a", "b"), NOW, NOW + GRACE)
-    stored = state_format.dump_record_set(www, state)
-    assert state_format.load_record_sets([(www, stored)], StoredZone()) == [state]
+    state = RecordSetState(intent=Intent(("a", "b"), NOW, NOW + GRACE))
+    assert state_format.load_record_set(www, state_format.dump_record_set(www, state)) == state
+
+
+def test_only_the_listed_records_are_owned() -> None:
+    www, state_format = a("www"), CloudflareFormat()
+    assert state_format.load_record_set(www, Stored({"records": [{"id": record_id(1)}]})).ids == (record_id(1),)
+    assert state_format.load_record_set(www, Stored({"recordIDs": [record_id(1)]})).ids == ()
 
 
 @pytest.mark.parametrize(

@@ -84,7 +84,7 @@ def is_retained(plan: Plan) -> bool:
 
 
 def load(fields: dict[str, Any]) -> RecordSetState:
-    return FORMAT.load_record_sets([(desired(), Stored(state=fields))], StoredZone())[0]
+    return FORMAT.load_record_set(desired(), Stored(state=fields))
 
 
 def test_missing_record_set_is_created_with_intent() -> None:

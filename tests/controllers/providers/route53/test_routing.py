@@ -13,7 +13,7 @@ from controllers.providers.route53.record_group import find_group_conflict
 from controllers.providers.route53.records import Route53Records, desired_sets
 from controllers.providers.route53.state import Route53Format
 from controllers.providers.shared.lifecycle.model import Item
-from controllers.providers.shared.lifecycle.state import Intent, RecordSetState, StoredZone
+from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import ACCOUNT, DOMAIN, KEY_ID, SECRET, Harness, Object, a
 from tests.controllers.providers.route53.in_memory_harness import InMemoryHarness, item
@@ -126,7 +126,7 @@ def test_the_state_keeps_set_identifiers_and_intents(fields: Object) -> None:
     converted, ids = convert(fields), (f"www.{DOMAIN} A", f"www.{DOMAIN} A a b")
     state = RecordSetState("Z1", ids, Intent(("first", "second")), "C1")
     stored = Route53Format().dump_record_set(converted, state)
-    assert Route53Format().load_record_sets([(converted, stored)], StoredZone()) == [state]
+    assert Route53Format().load_record_set(converted, stored) == state
 
 
 def stored_sets(aws: FakeAws) -> dict[str, Object]:

@@ -43,9 +43,9 @@ def test_zone_state_survives_json() -> None:
 def test_record_set_state_survives_json() -> None:
     state = RecordSetState("Z1", ("1", "2"), Intent(("a",), NOW, LATER), "C1")
     stored = json.loads(json.dumps(asdict(FORMAT.dump_record_set(a(), state))))
-    assert FORMAT.load_record_sets([(a(), Stored(**stored))], StoredZone()) == [state]
+    assert FORMAT.load_record_set(a(), Stored(**stored)) == state
 
 
 def test_malformed_state_grants_no_ownership() -> None:
     assert FORMAT.load_zone(StoredZone(unit_state={"zone_id": "Z1", "zone_change": 3})) == ZoneState()
-    assert FORMAT.load_record_sets([(a(), Stored(state={"ids": ["1"], "intent": 3}))], StoredZone()) == [NO_RECORDS]
+    assert FORMAT.load_record_set(a(), Stored(state={"ids": ["1"], "intent": 3})) == NO_RECORDS
