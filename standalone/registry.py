@@ -59,7 +59,7 @@ class Registry:
         if gvr in schemas:
             return schemas[gvr]
         schema = (
-            StructuralSchema.from_stored(resource.schema)
+            StructuralSchema.parse(resource.schema)
             if resource not in BUILTIN_RESOURCES
             else StructuralSchema(parse_node(resource.schema))
         )

@@ -70,14 +70,9 @@ def load_or_create_ca(directory: Path) -> CertificateAuthority:
     certificate_path, key_path = directory / "ca.crt", directory / "ca.key"
     restrict_to_owner(certificate_path, key_path)
     if certificate_path.exists() and key_path.exists():
-        authority = _load_authority(certificate_path, key_path)
-        if any(isinstance(item.value, x509.SubjectKeyIdentifier) for item in authority.certificate.extensions):
-            return authority
-        # Earlier versions omitted extensions that Python 3.13 requires. Keeping the key keeps old kubeconfigs valid.
-        key = authority.key
-    else:
-        key = ec.generate_private_key(ec.SECP256R1())
-        write_private(key_path, _encode_private_key(key))
+        return _load_authority(certificate_path, key_path)
+    key = ec.generate_private_key(ec.SECP256R1())
+    write_private(key_path, _encode_private_key(key))
     builder = _create_certificate_builder(_CA_NAME, key, _CA_NAME).add_extension(_CA_USAGE, critical=True)
     builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
     authority = CertificateAuthority(builder.sign(key, hashes.SHA256()), key)
@@ -126,11 +121,13 @@ def _load_authority(certificate_path: Path, key_path: Path) -> CertificateAuthor
     with suppress(ValueError, TypeError):  # TypeError means that the key is encrypted.
         key = serialization.load_pem_private_key(key_path.read_bytes(), password=None)
         certificate = x509.load_pem_x509_certificate(certificate_path.read_bytes())
-        if isinstance(key, ec.EllipticCurvePrivateKey) and key.public_key() == certificate.public_key():
+        # The serving certificate refers to this identifier, which Python 3.13 requires.
+        has_key_id = any(isinstance(each.value, x509.SubjectKeyIdentifier) for each in certificate.extensions)
+        if has_key_id and isinstance(key, ec.EllipticCurvePrivateKey) and key.public_key() == certificate.public_key():
             return CertificateAuthority(certificate, key)
     raise DataDirUnusableError(
-        f"{certificate_path} and {key_path} are not a PEM certificate and its unencrypted elliptic curve key; "
-        "delete both to generate a new CA"
+        f"{certificate_path} and {key_path} are not a PEM certificate with a subject key identifier and its "
+        "unencrypted elliptic curve key; delete both to generate a new CA"
     )
 
 

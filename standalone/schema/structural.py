@@ -9,7 +9,6 @@ from typing import Any, Final
 
 import orjson
 
-from standalone.schema.equality import json_equal
 from standalone.schema.errors import (
     BLOCKING_ERROR_TYPES,
     NO_FIELD,
@@ -17,7 +16,6 @@ from standalone.schema.errors import (
     FieldErrorType,
     SchemaError,
     deduplicate,
-    forbidden,
     invalid,
 )
 from standalone.schema.formats import Pattern
@@ -143,7 +141,6 @@ class StructuralSchema:
 
     root: SchemaNode
     rules: RuleNode | None = None
-    unsupported: str = ""
 
     @classmethod
     def parse(cls, openapi: Mapping[str, Any], field: str = "openAPIV3Schema") -> StructuralSchema:
@@ -156,17 +153,6 @@ class StructuralSchema:
         except SchemaError as error:
             raise SchemaError(replace(each, field=field + each.field) for each in error.errors) from None
 
-    @classmethod
-    def from_stored(cls, openapi: Mapping[str, Any]) -> StructuralSchema:
-        """Parse the schema of a stored CRD, which may use features that only an earlier release supported.
-
-        Such a schema rejects all writes except metadata changes, so that finalizers can still be removed.
-        """
-        try:
-            return cls.parse(openapi)
-        except SchemaError as error:
-            return cls(parse_node(openapi), unsupported=str(error))
-
     @property
     def is_expensive(self) -> bool:
         """Whether `validate` may block on the CEL subprocess."""
@@ -178,15 +164,13 @@ class StructuralSchema:
 
     def prune(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[str]:
         """Remove unknown fields in place and return their sorted paths, skipping subtrees unchanged from `old`."""
-        return [] if self.unsupported else prune_object(self.root, obj, ABSENT if old is None else old)
+        return prune_object(self.root, obj, ABSENT if old is None else old)
 
     def validate(self, obj: dict[str, Any], old: dict[str, Any] | None = None) -> list[FieldError]:
         """Return the validation errors for a pruned and defaulted object.
 
         On update, unchanged values are not revalidated (ratcheting), and CEL rules see `old` as `oldSelf`.
         """
-        if self.unsupported and (old is None or not json_equal(obj | {"metadata": None}, old | {"metadata": None})):
-            return [forbidden(NO_FIELD, f"update this kind's CustomResourceDefinition first: {self.unsupported}")]
         previous = ABSENT if old is None else old
         errors: list[FieldError] = []
         check_value(self.root, obj, previous, None, errors)

@@ -42,10 +42,13 @@ class DataDir:
             raise DataDirInUseError(
                 f"data directory {path} is in use by process {holder}; stop it or choose another --data-dir"
             ) from error
-        with suppress(OSError):  # The PID is only informational, and a full disk must not prevent startup.
-            os.ftruncate(lock_fd, 0)
-            os.pwrite(lock_fd, f"{os.getpid()}\n".encode(), 0)
         return cls(path, lock_fd)
+
+    def record_pid(self) -> None:
+        """Name this process in the lock file, for the error message of another one."""
+        with suppress(OSError):  # The PID is only informational, and a full disk must not prevent startup.
+            os.ftruncate(self._lock_fd, 0)
+            os.pwrite(self._lock_fd, f"{os.getpid()}\n".encode(), 0)
 
     def close(self) -> None:
         """Release the lock."""

@@ -30,6 +30,8 @@ from standalone.store.record import Event, EventType, Key, Record, decode
 
 FORMAT_VERSION = 2
 """Increase this when earlier builds of the same release would misread the stored objects."""
+OLDEST_FORMAT_VERSION = 2
+"""The oldest format that this version can read."""
 FILE_NAME = "objects.sqlite"
 LOCK_TIMEOUT_S = 1.0  # Only external tools, such as the sqlite3 shell, contend for the lock.
 MAX_JOURNAL_BYTES = 16 * 1024 * 1024  # The WAL is truncated to this size after a checkpoint.
@@ -89,7 +91,7 @@ class Database:
         try:
             if not path.exists():
                 _create_database(path)
-            _check_not_newer(path)
+            _check_version(path)
             # SQLite creates its journals beside the symlink target, with the mode of the database file.
             restrict_to_owner(*(Path(f"{path.resolve()}{suffix}") for suffix in ("", "-wal", "-shm", "-journal")))
             connection = sqlite3.connect(path, timeout=LOCK_TIMEOUT_S, isolation_level=None, check_same_thread=False)
@@ -272,14 +274,19 @@ def _configure_connection(connection: sqlite3.Connection, path: Path) -> None:
         raise DataDirUnusableError(f"{path} is another program's SQLite database; choose another --data-dir")
 
 
-def _check_not_newer(path: Path) -> None:
-    """Raise DataDirVersionError if a later version has written the database. No file is changed."""
+def _check_version(path: Path) -> None:
+    """Raise DataDirVersionError if the database is too old or too new for this version. No file is changed."""
     with _open_read_only(path) as connection:
         if connection.execute("PRAGMA application_id").fetchone() != (APPLICATION_ID,):
             return  # `_configure_connection` explains what it is instead.
         found = _read_meta(connection, "format")
         (release,) = connection.execute("SELECT value FROM meta WHERE name = 'release'").fetchone() or ("",)
     ours = metadata.version("dns-api")
+    if found < OLDEST_FORMAT_VERSION:
+        raise DataDirVersionError(
+            f"data directory {path.parent} was written by a development version (format {found}), which dns-api {ours} "
+            "cannot read; run `dns-api zone export` with that version, and import the zones into another --data-dir"
+        )
     if found > FORMAT_VERSION or _release_numbers(release) > _release_numbers(ours):
         raise DataDirVersionError(
             f"data directory {path.parent} was written by dns-api {release} (format {found}), which is newer than this "

@@ -131,6 +131,7 @@ class Store:
             on_failure.callback(directory.close)
             database = Database.open(path)
             on_failure.callback(database.close)
+            directory.record_pid()  # Not earlier, so that a directory of another version stays unchanged.
             store = cls(directory, database, database.load(), limits)
             on_failure.pop_all()
         return store

@@ -163,7 +163,7 @@ def test_the_documented_backup_is_private_and_restores(product: Product, tmp_pat
         assert accessible_to_others(tmp_path) == accessible_to_others(tmp_path / "restored") == []
         (tmp_path / "backup.sqlite").chmod(0o644)
 
-    # Make it look like a data directory of an earlier version: world-readable and without credentials.
+    # Make it look like a careless copy: world-readable and without credentials.
     restored = Product(tmp_path)
     (tmp_path / "restored").rename(restored.data_dir)
     (restored.data_dir / "snapshots").mkdir()

@@ -127,8 +127,6 @@ def _validate(request: WriteRequest) -> list[FieldError]:
     spec = request.obj.get("spec")
     if not isinstance(spec, dict):
         return [required("spec")]
-    if request.old is not None and spec == request.old["spec"]:
-        return list(_validate_update(request))  # An earlier release may have accepted a spec that is now unsupported.
     return [*_validate_names(request.obj, spec), *_validate_versions(spec), *_validate_update(request)]
 
 

@@ -5,15 +5,11 @@ from __future__ import annotations
 import copy
 import secrets
 from collections.abc import AsyncIterator
-from pathlib import Path
 from typing import Any
 
-import aiohttp
 import pytest
 
 from standalone.apiserver.server import ApiServer
-from standalone.store.record import Key
-from tests.standalone.insecure import InsecureApiServer
 from tests.standalone.rest_client import Response, RestClient
 from tests.standalone.widget import CRDS, Widgets
 
@@ -297,27 +293,3 @@ async def test_unsupported_crd_features_are_rejected(rest: RestClient) -> None:
     }
     causes = (await rest.post(CRDS, crd)).body["details"]["causes"]
     assert {cause["field"].rpartition(".")[2] for cause in causes} == {"strategy", "scale", "jsonPath"}
-
-
-async def test_stored_unsupported_crd_allows_startup_reads_and_deletes(tmp_path: Path) -> None:
-    kind = Widgets("old.example.com", "default")
-    path = kind.object_path("a")
-    async with InsecureApiServer(tmp_path / "data") as server, aiohttp.ClientSession() as session:
-        rest = RestClient(session, server.url)
-        crd = (await rest.post(CRDS, kind.crd)).ok()
-        (await rest.post(kind.path, kind.make("a", metadata={"finalizers": ["a.b/c"]}))).ok()
-        crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["allOf"] = [{"required": ["spec"]}]
-        assert server._store is not None
-        await server._store.put(
-            Key("apiextensions.k8s.io", "customresourcedefinitions", "", crd["metadata"]["name"]), crd
-        )
-    async with InsecureApiServer(tmp_path / "data") as server, aiohttp.ClientSession() as session:
-        rest = RestClient(session, server.url)
-        assert (await rest.get(path)).ok()["spec"]["size"] == 1
-        assert "allOf" in (await rest.post(kind.path, kind.make("b"))).assert_error(422, "Invalid")
-        assert "allOf" in (await rest.patch(path, {"spec": {"size": 2}})).assert_error(422, "Invalid")
-        (await rest.delete(path)).ok()
-        (await rest.patch(path, {"metadata": {"finalizers": None}})).ok()
-        await rest.wait_deleted(path)
-        (await rest.patch(kind.crd_path, kind.crd)).ok()
-        (await rest.post(kind.path, kind.make("b"))).ok()

@@ -339,9 +339,9 @@ async def test_registry_changes_only_with_what_is_served(api: ApiContext) -> Non
 
 
 async def test_only_schemas_of_crds_are_checked_and_each_once(api: ApiContext) -> None:
-    with spy(StructuralSchema, "from_stored") as parse:
+    await create(api, crd())
+    with spy(StructuralSchema, "parse") as parse:
         assert await errors_of(api, service(clusterIP="None")) == ""
-        await create(api, crd())
         resource = target_of(api, widget()).resource
         assert api.registry.schema(resource) is api.registry.schema(resource)
     parse.assert_called_once()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import ssl
 import stat
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
@@ -112,7 +111,7 @@ async def test_corrupt_credentials_prevent_startup(tmp_path: Path, name: str, co
         await ApiServer(tmp_path).start()
 
 
-async def test_an_old_ca_is_upgraded_and_its_clients_keep_working(tmp_path: Path) -> None:
+async def test_ca_without_a_key_identifier_is_refused_unchanged(tmp_path: Path) -> None:
     ca, now, day = load_or_create_ca(tmp_path), datetime.now(UTC), timedelta(days=1)
     name = ca.certificate.subject
     old_pem = (
@@ -122,12 +121,9 @@ async def test_an_old_ca_is_upgraded_and_its_clients_keep_working(tmp_path: Path
         .public_bytes(serialization.Encoding.PEM)
     )
     (tmp_path / "ca.crt").write_bytes(old_pem)
-    old_client = ssl.create_default_context(cadata=old_pem.decode())
-    old_client.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    async with ApiServer(tmp_path) as server, authenticated_session(tmp_path) as session:
-        (await RestClient(session, server.url).get(NAMESPACES)).ok()
-        async with session.get(server.url + NAMESPACES, ssl=old_client) as response:
-            assert (await response.json())["kind"] == "NamespaceList"
+    with pytest.raises(DataDirUnusableError, match=r"ca.crt .*subject key identifier.*; delete"):
+        await ApiServer(tmp_path).start()
+    assert (tmp_path / "ca.crt").read_bytes() == old_pem
 
 
 async def test_files_are_private_from_creation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -82,15 +82,26 @@ async def test_startup_fails_when_data_dir_is_locked(tmp_path: Path) -> None:
         pass
 
 
-@pytest.mark.parametrize(("name", "value"), [("format", 99), ("release", "0.10.0"), ("release", "12.0.0")])
-async def test_directory_of_a_newer_version_is_refused_unchanged(tmp_path: Path, name: str, value: object) -> None:
+@pytest.mark.parametrize(
+    ("name", "value", "problem"),
+    [
+        ("format", 1, "cannot read; run `dns-api zone export`"),
+        ("format", 99, "newer than this version"),
+        ("release", "0.10.0", "newer than this version"),
+        ("release", "12.0.0", "newer than this version"),
+    ],
+)
+async def test_directory_of_another_version_is_refused_unchanged(
+    tmp_path: Path, name: str, value: object, problem: str
+) -> None:
     async with InsecureApiServer(tmp_path):
         pass
     with sqlite3.connect(tmp_path / "objects.sqlite") as database:
         database.execute("UPDATE meta SET value = ? WHERE name = ?", (value, name))
     database.close()
+    (tmp_path / "lock").write_text("1\n")  # The PID of that version's process.
     before = read_files(tmp_path)
-    with pytest.raises(DataDirVersionError, match=rf"written by .*{value}.*newer than this version"):
+    with pytest.raises(DataDirVersionError, match=rf"{tmp_path} was written by .*{value}.*{problem}"):
         await InsecureApiServer(tmp_path).start()
     assert read_files(tmp_path) == before
 

@@ -159,10 +159,6 @@ def test_invalid_default_is_reported_at_its_own_path() -> None:
     assert caught.value.errors[0].field.endswith("properties[a].default")
 
 
-def test_unsupported_schema_prunes_nothing() -> None:
-    assert StructuralSchema.from_stored(root({"description": "untyped"})).prune(obj(a=1)) == []
-
-
 def test_duplicates_are_sought_only_in_changed_keyed_lists() -> None:
     with spy(object_validation, "_check_list_uniqueness") as check:
         check_uniqueness(parse_node({"type": "array"}), [1], ABSENT, None, [])
