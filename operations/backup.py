@@ -45,14 +45,15 @@ FORMAT: Final = "dns-api-backup/1"
 GATEWAYS: Final = ResourceRef("gateway.networking.k8s.io", "v1", "gateways", "Gateway")
 HTTP_ROUTES: Final = ResourceRef(GATEWAYS.group, "v1", "httproutes", "HTTPRoute")
 IDENTITIES: Final = tuple(IDENTITY_SECRET_REFS)
-ADDED_SOURCES: Final = (
+SOURCES: Final = (
+    SERVICES,
+    GATEWAYS,
+    HTTP_ROUTES,
     ResourceRef(GATEWAYS.group, "v1", "grpcroutes", "GRPCRoute"),
     ResourceRef(GATEWAYS.group, "v1", "tlsroutes", "TLSRoute"),
     ResourceRef("networking.k8s.io", "v1", "ingresses", "Ingress"),
     ResourceRef("externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint"),
 )
-"""Kinds that older backups do not contain."""
-SOURCES: Final = (SERVICES, GATEWAYS, HTTP_ROUTES, *ADDED_SOURCES)
 RESOURCES: Final = (
     NAMESPACES,
     UPDATE_KEYS,
@@ -147,20 +148,24 @@ async def read_objects(client: Client, refs: Iterable[ResourceRef] = RESOURCES) 
             if ref != SECRETS:
                 objects[ref] |= {ObjectKey.parse(obj): obj for obj in (await client.list(ref)).items}
         except ResourceNotServed:
-            if ref.group == GROUP and ref not in (UPDATE_KEYS, ZONE_HISTORIES):
+            if ref.group == GROUP:
                 raise
     return objects
 
 
 def load_backup(file: Path) -> Objects:
-    """Read a backup. Raises CommandError if it is truncated or has another format."""
+    """Read a backup. Raises CommandError if it is truncated, too old or has another format."""
     try:
         content = orjson.loads(file.read_bytes())
         if content["format"] != FORMAT:
             raise ValueError(f"the format is {content['format']}, but this release reads {FORMAT}")
-        saved = {ref.kind: [] for ref in (*ADDED_SOURCES, *IDENTITIES, UPDATE_KEYS, ZONE_HISTORIES)} | content[
-            "objects"
-        ]
+        if "joinedServers" not in content:  # Development versions used the same format name, but lack this key.
+            raise CommandError(
+                f"{file} was written by a development version, which this release cannot read; restore it with that "
+                "version, run `dns-api zone export` there, and import the zones"
+            )
+        # A provider that was added after the backup has no identities in it.
+        saved = {ref.kind: [] for ref in IDENTITIES} | content["objects"]
         return {ref: {ObjectKey.parse(obj): obj for obj in saved[ref.kind]} for ref in RESOURCES}
     except (ValueError, LookupError, TypeError) as error:
         raise _invalid_backup(file, error) from error
@@ -169,7 +174,7 @@ def load_backup(file: Path) -> Objects:
 def load_joined_servers(file: Path) -> list[dict[str, str]]:
     """Read the `joined_servers` of a file that `load_backup` has accepted. Raises CommandError."""
     try:
-        saved = orjson.loads(file.read_bytes()).get("joinedServers", ())
+        saved = orjson.loads(file.read_bytes())["joinedServers"]
         return [{field: str(each[field]) for field in ("name", "group", "address")} for each in saved]
     except (ValueError, LookupError, TypeError) as error:
         raise _invalid_backup(file, error) from error

@@ -16,6 +16,7 @@ from controllers.providers.registration import IdentityKind
 from controllers.registry import REGISTRATIONS
 from kube.objects import ObjectKey, ResourceRef
 from operations import backup
+from operations.errors import CommandError
 from tools.identity_list import render_identities
 
 PENS = ResourceRef("notebook.test", "v1alpha1", "pens", "Pen")
@@ -48,3 +49,12 @@ async def test_identities_of_a_new_provider_are_saved(monkeypatch: pytest.Monkey
     collect.__globals__["read_objects"] = read_objects
     saved = orjson.loads(backup.encode_backup(await collect(Api())))["objects"]
     assert (saved["Pen"], saved["Secret"]) == ([PEN], [SECRET])
+
+
+def test_backup_of_a_development_version_is_refused_unchanged(tmp_path: Path) -> None:
+    file, objects = tmp_path / "backup.json", {ref.kind: list[object]() for ref in backup.RESOURCES}
+    content = orjson.dumps({"format": backup.FORMAT, "objects": objects})
+    file.write_bytes(content)
+    with pytest.raises(CommandError, match=rf"{file} was written by a development version.*zone export"):
+        backup.load_backup(file)
+    assert file.read_bytes() == content
