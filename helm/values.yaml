@@ -251,8 +251,8 @@ updateGateway:
   # One replica is the leader, and the others relay requests to it. With only one, updates stop for minutes if its node is lost.
   replicas: 2
   # Existing namespaces in which the gateway can write RecordSets, and the TSIG Secrets that it can read in each, such as
-  # {shop: [acme-tsig]}. "*" allows all Secrets of a namespace. An upgrade requires a value, which can be {}.
-  namespaces: null
+  # {shop: [acme-tsig]}. "*" allows all Secrets of a namespace.
+  namespaces: {}
   service:
     # Name servers forward updates to this Service. Expose it only for external clients without the hosted provider.
     type: ClusterIP

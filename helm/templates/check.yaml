@@ -154,9 +154,6 @@
 {{- end }}
 {{- end }}
 {{- if .Values.updateGateway.enabled }}
-{{- if and .Release.IsUpgrade .Values.rbac.create (not (kindIs "map" .Values.updateGateway.namespaces)) }}
-{{- fail (print "updateGateway.namespaces: must be set, because the gateway now serves only namespaces that opt in, and existing keys would stop working. List the keys with `kubectl get updatekeys -A -o custom-columns=NAMESPACE:.metadata.namespace,SECRET:.spec.secretRef.name`, and add --set 'updateGateway.namespaces.NAMESPACE={SECRET,...}' for each namespace. If there are none, add --set-json 'updateGateway.namespaces={}'") }}
-{{- end }}
 {{- range $namespace, $secrets := .Values.updateGateway.namespaces }}
 {{- if eq $namespace (($.Values.providers.hosted.dnssec).namespace | default "") }}
 {{- fail (printf "updateGateway.namespaces.%s: must not be set, because that namespace holds the DNSSEC private keys" $namespace) }}

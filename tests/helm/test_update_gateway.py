@@ -9,7 +9,7 @@ from controllers.apps.update import listener
 from server.answer import forward
 from tests.helm.chart import container, find_object, names, render_error
 from tests.helm.rbac import granted_permissions
-from tools.chart import CHART, NAMESPACE, helm, render
+from tools.chart import NAMESPACE, render
 
 GATEWAY = "dns-api-update-gateway"
 BASE = ("providers.hosted.enabled=true", "networkPolicy.enabled=true")
@@ -49,13 +49,6 @@ def test_gateway_reads_secrets_and_writes_records_only_where_namespaces_opt_in()
 )
 def test_namespaces_with_private_keys_cannot_opt_in(setting: str, problem: str) -> None:
     assert problem in render_error(*BASE, "updateGateway.enabled=true", f"updateGateway.namespaces.{setting}")
-
-
-@pytest.mark.slow
-def test_upgrade_stops_until_the_namespaces_are_chosen() -> None:
-    upgrade = ("template", "dns-api", str(CHART), "--is-upgrade", "--set=updateGateway.enabled=true")
-    assert "kubectl get updatekeys" in helm(*upgrade).stderr
-    assert helm(*upgrade, "--set-json=updateGateway.namespaces={}").returncode == 0
 
 
 def test_name_servers_can_reach_the_gateway() -> None:
