@@ -35,7 +35,7 @@ SERVER_GROUP_PATTERN: Final = r"^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$"
 GROUP_PREAMBLE: Final = b"\0\0\x80server-group="
 """The start of the first TCP message from a name server to the update gateway. The name of its group follows.
 
-It has the QR bit of a response, so name servers never forward one from a client, and earlier gateways ignore it.
+It has the QR bit of a response, so name servers never forward one from a client.
 """
 
 

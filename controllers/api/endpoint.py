@@ -13,7 +13,7 @@ from ipaddress import IPv4Address, ip_address
 from typing import Annotated, Any, Final
 
 import dns.name
-from pydantic import BeforeValidator, Field
+from pydantic import Field
 
 from controllers.api.condition import Conditions
 from controllers.api.endpoint_group import (
@@ -430,7 +430,6 @@ class HostnameRecordSet(Model):
     observed_generation: Annotated[int | None, Field(description="Generation that the conditions are based on.")] = None
     fragment: Annotated[
         Fragment | None,
-        BeforeValidator(lambda value: None if isinstance(value, int) else value),  # Earlier versions stored an index.
         Field(description="Content of the RecordSet. Omitted if it could make the status too large."),
     ] = None
     conditions: Conditions = ()

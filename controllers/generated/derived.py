@@ -56,8 +56,7 @@ class DerivedRecord:
         """
         if existing.spec.zone_ref.resolve_key(existing.meta.namespace) != self.zone:
             return False
-        is_from_earlier_release = TENANT_LABEL not in existing.meta.labels
-        return is_from_earlier_release or tenant_of(existing) == self.tenant
+        return tenant_of(existing) == self.tenant
 
     def is_current(self, existing: RecordSet) -> bool:
         has_owner = self.owner is None or self.owner["uid"] in existing.meta.owner_uids

@@ -83,7 +83,7 @@ def _is_reversible(owner: OwnerName, readable: str) -> bool:
 
 
 def _is_unambiguous(name: str, record_type: RecordType) -> bool:
-    # Names of the core types must stay as earlier releases generated them.
+    # A repeated import must generate the same names, so a new record type must not affect those of the core types.
     kinds = CORE_TYPES if record_type in CORE_TYPES else (*RecordType, record_type)
     endings = tuple(f"-{kind.field}" for kind in kinds)
     return sum(label.endswith(endings) for label in name.split(".")) == 1

@@ -316,7 +316,7 @@ def _parse_literal_records(spec: HostnameSpec, inputs: EndpointInputs) -> dict[R
     """Return the RecordSet spec fields for each type in `spec.records`. Raises ValueError."""
     if not spec.records:
         return {}
-    # Admission enforces the limit for each object, but older objects and merged ones can exceed it.
+    # Admission enforces the limit for each object, but objects that bypassed it and merged ones can exceed it.
     any_member_too_large = any(each.spec.has_oversized_records for each in inputs.members[spec.hostname])
     if any_member_too_large or are_too_large(spec.records):
         raise ValueError(f"expected {EXPECTED_RECORDS_SIZE}")

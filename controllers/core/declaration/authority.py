@@ -282,7 +282,7 @@ class ZoneDirectory:
         return False
 
     def _holders(self, domain: str) -> list[ZoneUnit]:
-        """Return the Zones that hold a domain. Earlier releases admitted several namespaces; the first one counts."""
+        """Return the Zones that hold a domain. The Go dns-api admits several namespaces; the first one counts."""
         units = sorted(self._units(domain).values(), key=lambda unit: (unit.meta.creation_timestamp, unit.key))
         return [unit for unit in units if unit.meta.namespace == units[0].meta.namespace]
 

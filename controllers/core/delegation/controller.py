@@ -135,7 +135,7 @@ class DelegationReconciler:
                 return None
         family = read_family(Lookups.from_informers(informers), key.namespace, key.name)
         leaving = {zone.key for zone in zones if self._is_leaving(zone)}
-        plan = plan_delegations(family, self._find_record_sets(zones, family), leaving)
+        plan = plan_delegations(family, self._find_record_sets(zones), leaving)
         self._awaited = self._awaited.difference(zone.key for zone in zones) | plan.awaited
 
         waits_s = []
@@ -160,10 +160,9 @@ class DelegationReconciler:
         is_released = CORE_FINALIZERS.isdisjoint(zone.meta.finalizers) and not _is_undeleted(zone)
         return zone.deleting and (is_released or self._leaving.get(zone.key) == zone.meta.uid)
 
-    def _find_record_sets(self, zones: Sequence[Zone], family: Family) -> list[RecordSet]:
-        keys = [zone.key for zone in zones]
-        keys += (ObjectKey(child.key.namespace, child.units[0].meta.uid) for child in family.children)
-        found = {each.key: each for key in keys for each in self._informers.record_sets.by_index(CHILD_INDEX, key)}
+    def _find_record_sets(self, zones: Sequence[Zone]) -> list[RecordSet]:
+        record_sets = self._informers.record_sets
+        found = {each.key: each for zone in zones for each in record_sets.by_index(CHILD_INDEX, zone.key)}
         return [found[key] for key in sorted(found)]
 
     async def _advance(self, zone: Zone, plan: DelegationPlan, family: Family) -> _Hold | None:

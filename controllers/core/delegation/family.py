@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from controllers.api.condition import ConditionType, Reason, find_condition, is_condition_true
 from controllers.api.delegation import read_cds
-from controllers.api.derived import CHILD_DS, INCLUDED, derivation_of, is_generated_delegation
+from controllers.api.derived import CHILD_DS, INCLUDED, derivation_of, is_generated_delegation, source_of
 from controllers.api.group import CONFIRM_CHANGE, GROUP, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
@@ -244,7 +244,8 @@ def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
         elif item.type is RecordType.NS:
             manual_ns, is_ns_included = item, derivation is INCLUDED
         elif item.type is RecordType.DS and not item.deletion_requested:
-            has_manual_ds = claim is not None and derivation is not CHILD_DS
+            # The label alone is not enough: a DS RecordSet that names no child Zone is maintained for none.
+            has_manual_ds = claim is not None and (derivation is not CHILD_DS or not source_of(claim))
     zone, zone_class = lookups.zone(unit.key), _read_class(lookups, unit)
     return Parent(unit, zone, zone_class, name, manual_ns, is_ns_included, generated_ns, has_manual_ds)
 

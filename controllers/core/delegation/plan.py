@@ -122,10 +122,7 @@ def _find_failure(record_set: RecordSet) -> str:
 
 
 def _is_generated_for(record_set: RecordSet, child: Child) -> bool:
-    source = source_of(record_set)
-    if source is None:  # An earlier release wrote this DS RecordSet.
-        return child.units[0].meta.uid in record_set.meta.owner_uids
-    return source == child.key.name
+    return source_of(record_set) == child.key.name
 
 
 class _ParentPlanner:

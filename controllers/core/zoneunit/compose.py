@@ -675,7 +675,7 @@ class _ZoneComposer:
             stored = self.current.items[key]
             if not is_applied or stored.observed_generation != item.observed_generation:
                 continue
-            # An upgrade adds the tenant to existing items, which does not affect the provider.
+            # The tenant comes from labels, which change without a new generation. It does not affect the provider.
             if stored.model_copy(update={"tenant_namespace": item.tenant_namespace}) != item:
                 self.cache.mark_result_stale(key, self.current.part_of[key], self.draft.inputs.units)
 

@@ -149,7 +149,7 @@ class ZoneInputs:
 
     @property
     def has_unsupported_parts(self) -> bool:
-        """Whether the zone was split, by an earlier version or declaration, although the provider needs one ZoneUnit."""
+        """Whether the zone was split under an earlier declaration, although the provider needs one ZoneUnit."""
         return not self.supports_parts and any(unit.spec.part for unit in self.units)
 
 
@@ -218,12 +218,12 @@ def zone_key_of(claim: RecordSet) -> ObjectKey:
 
 
 def child_keys_of(claim: RecordSet) -> tuple[ObjectKey, ...]:
-    """Return the child Zone of a generated NS, glue or DS RecordSet. An earlier release recorded only its ZoneUnit's UID."""
+    """Return the child Zone of a generated NS, glue or DS RecordSet."""
     derivation = derivation_of(claim) if claim.meta.labels else None
     if derivation is not DELEGATION and derivation is not CHILD_DS:
         return ()
     source = source_of(claim)
-    return tuple(ObjectKey(claim.meta.namespace, each) for each in ([source] if source else claim.meta.owner_uids))
+    return (ObjectKey(claim.meta.namespace, source),) if source else ()
 
 
 def class_key_of(zone: Zone) -> ObjectKey:

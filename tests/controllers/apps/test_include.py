@@ -112,10 +112,10 @@ def test_copy_stays_while_the_original_is_unknown(zones: Zones) -> None:
     assert zones.outcome() == "delete copy"
 
 
-def test_copy_of_an_earlier_release_gets_its_tenant_in_place(zones: Zones) -> None:
+def test_copy_without_a_tenant_label_does_not_pass_to_another_tenant(zones: Zones) -> None:
     zones.original(namespace="shop")
     zones.copy(labels=COPY_LABELS)
-    assert zones.outcome() == "update"
+    assert zones.outcome() == "create delete copy"
 
 
 def test_record_that_needs_its_provider_is_not_included(zones: Zones) -> None:

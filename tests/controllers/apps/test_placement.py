@@ -146,7 +146,7 @@ def test_handwritten_endpoint_is_selected_by_its_own_labels() -> None:
     assert views.targets("one") == {"zone": [PUBLIC]}
 
 
-def test_endpoint_of_an_earlier_release_changes_only_zones_that_need_no_selection() -> None:
+def test_endpoint_without_origins_changes_only_zones_that_need_no_selection() -> None:
     views = Views()
     views.endpoint("one", PRIVATE, labels={MANAGED_BY_LABEL: "dns-api-ingress"})
     views.ingress("other", PUBLIC)

@@ -88,20 +88,6 @@ async def test_included_record_keeps_its_tenant(product: Up, harness: Harness, t
     assert harness.rcode("login", "A") == "NXDOMAIN"
 
 
-async def test_copy_of_an_earlier_release_is_kept(harness: Harness, tenant: Harness) -> None:
-    await label(tenant, tenant="a")
-    await set_up_view(harness)
-    login = claim("login", "A", "192.0.2.66")
-    await tenant.apply(tenant_record_set(harness, login))
-    copy = await find_copy(harness, login, tenant)
-    before, serial_before = await harness.until_programmed(RECORD_SETS, copy), harness.serial()
-
-    unlabeled = {"metadata": {"labels": {TENANT_LABEL: None}}}
-    await harness.client.patch_merge(RECORD_SETS, unlabeled, namespace=harness.namespace, name=copy)
-    after = await harness.until_programmed(RECORD_SETS, await find_copy(harness, login, tenant))
-    assert (after["metadata"]["uid"], harness.serial()) == (before["metadata"]["uid"], serial_before)
-
-
 @pytest.mark.real_process
 async def test_frozen_secondary_zone_keeps_its_content(
     product: Up, harness: Harness, tenant: Harness, tmp_path: Path

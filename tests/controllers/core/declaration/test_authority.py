@@ -193,7 +193,7 @@ def test_revocation_freezes_descendants(cluster: Cluster) -> None:
     assert cluster.reason(grandchild) == OK
 
 
-def test_upgrade_keeps_existing_child_zones(cluster: Cluster) -> None:
+def test_child_zone_that_was_admitted_without_its_parent_stays(cluster: Cluster) -> None:
     legacy = Cluster()
     legacy.zone(CHILD)
     cluster.zone(PARENT)

@@ -69,7 +69,7 @@ def test_burst_of_one_namespace_does_not_delay_another(fields: dict[str, Any], f
 
 @pytest.mark.slow
 def test_oversized_part_takes_several_changes_at_once() -> None:
-    """Earlier versions stored hundreds of items in one part."""
+    """A zone keeps all its items in part 0 if its Provider declares parts only later."""
     first, *others = stored(*burst(20 * SHARE))
     items = tuple(item for each in (first, *others) for item in each.spec.record_sets)
     oversized = unit(first.spec.model_copy(update={"record_sets": items, "parts": ()}))

@@ -150,7 +150,7 @@ def test_small_edit_stays_when_the_large_one_makes_room() -> None:
     assert assign_parts([huge], stored) == {0: [huge]}, "the last item has nothing to gain from moving"
 
 
-def test_edit_leaves_a_part_that_an_earlier_release_overfilled() -> None:
+def test_edit_leaves_an_overfilled_part() -> None:
     full = [large(number, 450) for number in range(1, 4)]
     edited, deleted = large(0, 2), full[0].model_copy(update={"deletion_requested": True})
     parts = assign_parts([edited, deleted, *full[1:]], stored_in({0: [large(0, 1), *full]}))
