@@ -307,17 +307,6 @@ spec:
                       type: string
                       description: Identifier of the record, to be used in spec.adoption.
                       pattern: ^[0-9a-f]{32}$
-              recordIDs:
-                type: array
-                description: 'Deprecated: use records. Only earlier versions write this field.'
-                minItems: 1
-                maxItems: 1000
-                uniqueItems: true
-                x-kubernetes-list-type: set
-                items:
-                  type: string
-                  description: Identifier of a record.
-                  pattern: ^[0-9a-f]{32}$
               health:
                 type: array
                 description: Health of each value, if it has a health check.

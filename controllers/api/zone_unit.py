@@ -23,6 +23,7 @@ from controllers.api.zone import Secondary
 from controllers.api.zone_class import ZoneClass
 from kube.objects import ObjectKey
 from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
+from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.model import INTERNED, CompactModel, Model
 from zonemodel.records import MAX_TTL_S, RecordBodies, RecordType
 
@@ -87,13 +88,17 @@ class UnitZone(Model):
         ),
     ] = None
 
+    @property
+    def group(self) -> str:
+        return self.server_group or DEFAULT_SERVER_GROUP
+
     def find_class_mismatch(self, zone_class: ZoneClass) -> str | None:
         """Return the immutable setting that a re-created ZoneClass lacks, or None if it is the zone's class."""
-        if self.controller_name is None:  # An earlier release wrote the ZoneUnit.
+        if self.controller_name is None:  # The Go dns-api wrote the ZoneUnit.
             return None
         if zone_class.spec.controller_name != self.controller_name:
             return f"controllerName {self.controller_name}"
-        if group_of_class(zone_class) != (self.server_group or DEFAULT_SERVER_GROUP):
+        if group_of_class(zone_class) != self.group:
             return f"serverGroup {self.server_group}" if self.server_group else "no serverGroup"
         return None
 
@@ -188,6 +193,11 @@ class ZoneUnitSpec(Model):
             json_schema_extra={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": WITHDRAWAL_KEYS},
         ),
     ] = ()
+
+    @property
+    def has_unknown_group(self) -> bool:
+        """Whether this is a hosted zone from the Go dns-api or a development version, which record no server group."""
+        return self.provider.name == HOSTED and self.zone.controller_name is None
 
 
 class PrivateProviderData(Model):

@@ -31,7 +31,7 @@ def sample_entries(backend: Backend, owner: OwnerID, count: int) -> tuple[Entry,
 
 
 async def write_standard_snapshot(backend: Backend, owner: OwnerID, *entries: Entry) -> None:
-    """Store any entries in a standard snapshot, as dnsweaver or an earlier version would."""
+    """Store any entries in a standard snapshot, as another writer might."""
     snapshot = next_snapshot(None, owner, entries, backend.txt_value_bytes)
     for page in snapshot.pages:
         await backend.add_txt(page_name(backend.zone, owner, page.digest), page.value, ())

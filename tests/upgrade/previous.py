@@ -11,7 +11,7 @@ import pytest
 
 from tests.rules.source import PACKAGES, ROOT
 
-COMMITS = ("242844c0", "49709d51")
+COMMITS = ("ece69299",)
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,9 +36,7 @@ def extract_previous_version(commit: str, folder: Path) -> PreviousVersion:
     )
     if shallow.stdout.strip() != b"false":
         pytest.skip("needs the Git history: git fetch --unshallow")
-    entries = subprocess.check_output(["git", "ls-tree", "--name-only", commit], cwd=ROOT, text=True).split()
-    packages = [each for each in PACKAGES if each in entries]  # Some were added later.
-    archive = subprocess.check_output(["git", "archive", commit, "helm", *packages], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", commit, "helm", *PACKAGES], cwd=ROOT)
     folder.mkdir()
     subprocess.run(["tar", "--extract"], input=archive, cwd=folder, check=True)
     return PreviousVersion(folder)

@@ -20,13 +20,12 @@ from tools.chart import NAMESPACE, helm
 from tools.control_plane import ControlPlane
 
 SETTINGS = (
-    # The previous chart rejects the values of providers that it does not have.
     *(f"providers.{name}.enabled=true" for name in ("hosted", "route53", "cloudflare")),
     DNSSEC,
     "updateGateway.enabled=true",
     "endpoint.ingressSource.enabled=true",
+    "updateGateway.namespaces.platform={dhcp-tsig}",
 )
-GATEWAY_NAMESPACES = "updateGateway.namespaces.platform={dhcp-tsig}"
 
 
 class PreviousRelease(Release):
@@ -37,11 +36,8 @@ class PreviousRelease(Release):
         self.older = for_any_server(previous_chart, plane.folder / "previous")
 
     def put(self, chart: Path) -> None:
-        has_namespaces = "namespaces" in yaml.safe_load((chart / "values.yaml").read_text())["updateGateway"]
-        settings = (*SETTINGS, GATEWAY_NAMESPACES) if has_namespaces else SETTINGS
-        if has_namespaces:  # The chart creates a Role there.
-            self.kubectl.ok("create", "namespace", "platform")
-        self.helm.ok("install", "dns-api", str(chart), "--timeout=60s", *(f"--set={each}" for each in settings))
+        self.kubectl.ok("create", "namespace", "platform")  # The chart creates a Role there.
+        self.helm.ok("install", "dns-api", str(chart), "--timeout=60s", *(f"--set={each}" for each in SETTINGS))
         self._read_manifests()
         files = (f"--cert={self.certificates.certificate}", f"--key={self.certificates.key}")
         self.kubectl.ok("create", "secret", "tls", SECRET_NAME, "-n", NAMESPACE, *files)  # As cert-manager would.
@@ -49,8 +45,7 @@ class PreviousRelease(Release):
     def upgrade(self) -> None:
         crds = helm("show", "crds", str(self.chart)).stdout
         self.kubectl.ok("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=crds)
-        upgrade = ("upgrade", "dns-api", str(self.chart), "--reset-then-reuse-values", "--timeout=60s")
-        self.helm.ok(*upgrade, f"--set={GATEWAY_NAMESPACES}")
+        self.helm.ok("upgrade", "dns-api", str(self.chart), "--reset-then-reuse-values", "--timeout=60s")
         self._read_manifests()
 
     def _read_manifests(self) -> None:

@@ -23,7 +23,6 @@ from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, find_missing_part
 from controllers.apps.endpoint.plan import hashed_name
 from controllers.generated.derived import DerivedPlan, DerivedRecord, RecordKey, plan_derived
 from kube.objects import ObjectKey
-from zonemodel.hosted_zone import DEFAULT_SERVER_GROUP
 from zonemodel.hosted_zone import GROUP as HOSTED
 from zonemodel.name import APEX
 from zonemodel.records import RecordBodies, RecordType
@@ -80,11 +79,11 @@ def view_to_follow(zone: Zone, source_units: Sequence[ZoneUnit]) -> str | None:
 
 
 def _view_of(units: Sequence[ZoneUnit]) -> str | None:
-    """Return a Zone's name and who serves it, or None if its ZoneUnits do not record that yet."""
-    if not units or units[0].spec.zone.controller_name is None:
+    """Return a Zone's name and who serves it, or None if its ZoneUnits do not record that."""
+    if not units or units[0].spec.has_unknown_group:
         return None
     spec = units[0].spec
-    return f"{spec.zone.ref.name}/{spec.provider.name}/{spec.zone.server_group or DEFAULT_SERVER_GROUP}"
+    return f"{spec.zone.ref.name}/{spec.provider.name}/{spec.zone.group}"
 
 
 def plan_include(target: ZoneState, source: ZoneState, tenancy: Tenancy) -> DerivedPlan:

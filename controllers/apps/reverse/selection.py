@@ -74,8 +74,8 @@ def select_forward_zones(
 
 
 def _view_of(spec: ZoneUnitSpec) -> tuple[str, object] | None:
-    """Return a value that is equal for zones with the same audience, or None if the ZoneUnit does not record it yet."""
-    if spec.zone.controller_name is None:
+    """Return a value that is equal for zones with the same audience, or None if the ZoneUnit does not record it."""
+    if spec.has_unknown_group:
         return None
     if spec.provider.name == HOSTED:
         return HOSTED, spec.zone.server_group

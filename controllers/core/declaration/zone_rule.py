@@ -210,6 +210,17 @@ def check_zone_unit_binding(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     return ACCEPTED
 
 
+def _check_group_recorded(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
+    """Reject a hosted zone whose server group is unknown. Its provider leaves the published snapshot as it is."""
+    if not inputs.units or not inputs.units[0].spec.has_unknown_group:
+        return ACCEPTED
+    return condition_false(
+        Reason.MANAGED_RESOURCE_MISMATCH,
+        f"ZoneUnit {inputs.units[0].key} was written by the Go dns-api or a development version, and records no server "
+        "group. Delete that ZoneUnit. The zone is then briefly unpublished, and rebuilt from its RecordSets.",
+    )
+
+
 def _check_recreated_objects(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     """Reject a change of an immutable field that was made by deleting the ZoneClass or Zone and creating it again.
 
@@ -267,6 +278,7 @@ RULES: Final[tuple[Rule, ...]] = (
     _check_identity_ref,
     _check_class_accepted,
     check_zone_unit_binding,
+    _check_group_recorded,
     _check_recreated_objects,
     _check_parts_complete,
     _check_authority,

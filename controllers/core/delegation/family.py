@@ -13,7 +13,6 @@ from controllers.api.derived import CHILD_DS, INCLUDED, derivation_of, is_genera
 from controllers.api.group import CONFIRM_CHANGE, GROUP, KEEP_RECORDS, MOVE_TO
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
-from controllers.api.server_group import group_of_class
 from controllers.api.zone import Zone
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, items_of
@@ -78,7 +77,7 @@ class Parent:
 
     @property
     def group(self) -> str:
-        return _group_of(self.unit, self.zone_class)
+        return self.unit.spec.zone.group
 
     @property
     def manual_servers(self) -> frozenset[str]:
@@ -124,7 +123,7 @@ class Child:
         delegation = self.zone.spec.delegation
         if delegation is not None and delegation.server_group is not None:
             return delegation.server_group
-        return _group_of(self.units[0], self.zone_class)
+        return self.units[0].spec.zone.group
 
     @property
     def name_servers(self) -> frozenset[str]:
@@ -158,7 +157,7 @@ class Child:
         unit, zone_class = self.units[0], self.zone_class
         identity = zone_class.spec.identity_ref if zone_class is not None else None
         account = (unit.spec.zone.zone_class_ref.namespace, identity) if identity is not None else None
-        return unit.spec.zone.controller_name, _group_of(unit, zone_class), account
+        return unit.spec.zone.controller_name, unit.spec.zone.group, account
 
     def trusts(self, parent: Parent) -> bool:
         """Return whether a Zone can be taken for the real parent. Another tenant can create an enclosing Zone later."""
@@ -217,13 +216,12 @@ def _read_parents(lookups: Lookups, domain: str) -> Iterator[Parent]:
     nearer_groups: set[str] = set()
     for ancestor in ancestors(domain):
         units = [unit for unit in lookups.units_at(ancestor) if unit.spec.part == 0]
-        groups = {unit.key: _group_of(unit, _read_class(lookups, unit)) for unit in units}
         for unit in sorted(units, key=lambda each: each.key):
-            if groups[unit.key] in nearer_groups:
+            if unit.spec.zone.group in nearer_groups:
                 continue
             if (parent := _read_parent(lookups, unit, domain.removesuffix(f".{ancestor}"))) is not None:
                 yield parent
-        nearer_groups.update(groups.values())
+        nearer_groups.update(unit.spec.zone.group for unit in units)
 
 
 def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
@@ -252,12 +250,6 @@ def _read_parent(lookups: Lookups, unit: ZoneUnit, name: str) -> Parent | None:
 
 def _read_class(lookups: Lookups, unit: ZoneUnit) -> ZoneClass | None:
     return lookups.zone_class(unit.spec.zone.zone_class_ref.key)
-
-
-def _group_of(unit: ZoneUnit, zone_class: ZoneClass | None) -> str:
-    if unit.spec.zone.controller_name is None:  # An earlier release recorded no group.
-        return group_of_class(zone_class)
-    return unit.spec.zone.server_group or DEFAULT_SERVER_GROUP
 
 
 def find_lasting_delegation(informers: CoreInformers, zone: Zone) -> str:

@@ -13,7 +13,7 @@ from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.parameters import ZoneHeader, add_transfer_rules
 from controllers.providers.hosted.zoneunit.generated import GeneratedZone, Generation
 from controllers.providers.hosted.zoneunit.snapshot import SnapshotEntry
-from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject, server_group
+from controllers.providers.hosted.zoneunit.view import HostedObject, ManifestObject
 from controllers.providers.shared.context import CATALOG_INDEX, CLASS_NAMESPACE_INDEX
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
@@ -71,10 +71,7 @@ class Catalogs:
     def _in_scope_of(self, unit: ZoneUnit, index: str) -> list[ZoneUnit]:
         """The owner of a ZoneClass decides who may transfer its zones, so a catalog covers its namespace's classes."""
         found = self._units.by_index(index, unit.spec.zone.zone_class_ref.key.namespace)
-        return [each for each in found if self._group(each) == self._group(unit)]
-
-    def _group(self, unit: ZoneUnit) -> str:
-        return server_group(unit, None, self._manifest(unit))
+        return [each for each in found if each.spec.zone.group == unit.spec.zone.group]
 
     def _manifest(self, unit: ZoneUnit) -> ManifestObject | None:
         found = self._hosted_zones.get(unit.key)

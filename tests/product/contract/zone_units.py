@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from tests.product.claim import PROVIDER, ZONE, ZONE_CLASS, manifest
+from tests.product.claim import CONTROLLER, PROVIDER, ZONE, ZONE_CLASS, manifest
 from tests.product.contract.reason_case import WWW
 from tests.product.harness import Object
 
@@ -16,6 +16,7 @@ def zone_unit_manifest(namespace: str, *items: Object, domain: str, parts: Itera
         "observedGeneration": 1,
         "domainName": domain,
         "zoneClassRef": {"namespace": namespace, "name": ZONE_CLASS},
+        "controllerName": CONTROLLER,
     }
     spec = {"provider": PROVIDER, "zone": zone, "part": 0, "parts": list(parts), "recordSets": list(items)}
     return manifest("ZoneUnit", ZONE, spec)

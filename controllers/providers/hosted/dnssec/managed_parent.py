@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
-from controllers.providers.hosted.zoneunit.view import server_group
-from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX, ControllerContext
-from controllers.providers.shared.view import get_zone_class
+from controllers.providers.shared.context import DOMAIN_INDEX, ZONE_INDEX
 from kube.informer import Change, Informer
 from kube.objects import ObjectKey
 from zonemodel.name import ancestors
@@ -30,21 +28,15 @@ class ManagedParent:
         return self.unit.spec.zone.ref in (child.spec.zone.parent_refs or ())
 
 
-def group_of_unit(context: ControllerContext, unit: ZoneUnit) -> str:
-    return server_group(unit, get_zone_class(context, unit), None)
-
-
-def find_managed_parent(
-    units: Informer[ZoneUnit], child: ZoneUnit, group_of: Callable[[ZoneUnit], str]
-) -> ManagedParent | None:
+def find_managed_parent(units: Informer[ZoneUnit], child: ZoneUnit) -> ManagedParent | None:
     """Return the closest Zone that encloses `child`. Of several with the same domain, prefer one that delegates."""
-    domain, group = child.spec.zone.domain_name, group_of(child)
+    domain, group = child.spec.zone.domain_name, child.spec.zone.group
     # If the child has a Zone in a parent's server group, that parent's delegation and DS records are for that Zone.
-    other_groups = {group_of(each) for each in units.by_index(DOMAIN_INDEX, domain)} - {group}
+    other_groups = {each.spec.zone.group for each in units.by_index(DOMAIN_INDEX, domain)} - {group}
     enclosing = _closest_enclosing_units(units, domain)
-    same_group = [each for each in enclosing if group_of(each) == group]
+    same_group = [each for each in enclosing if each.spec.zone.group == group]
     candidates = []
-    for unit in same_group or [each for each in enclosing if group_of(each) not in other_groups]:
+    for unit in same_group or [each for each in enclosing if each.spec.zone.group not in other_groups]:
         name = domain.removesuffix(f".{unit.spec.zone.domain_name}")
         items = [item for part in units.by_index(ZONE_INDEX, unit.key) for item in _delegation_items(part)]
         names_between = ancestors(name)

@@ -28,7 +28,6 @@ from controllers.providers.hosted.dnssec.clock import (
 )
 from controllers.providers.hosted.dnssec.inputs import SignedRollout, ZoneInputs, gather_inputs, reported_keys
 from controllers.providers.hosted.dnssec.keys import KeyRing, KeyState, Role, ds_record
-from controllers.providers.hosted.dnssec.managed_parent import group_of_unit
 from controllers.providers.hosted.dnssec.parent import ParentCheck, ParentMonitor, ParentRequest
 from controllers.providers.hosted.dnssec.rollover import (
     add_keys,
@@ -405,7 +404,7 @@ class KeyManager:
             child = unit.spec.zone.domain_name
             if not child.endswith(f".{domain}") or unit.spec.provider != self._context.binding.provider:
                 continue
-            if group_of_unit(self._context, unit) != inputs.group:
+            if unit.spec.zone.group != inputs.group:
                 continue
             name = child.removesuffix(f".{domain}")
             is_delegated = any(RecordKey(cut, RecordType.NS) in record_keys for cut in (name, *ancestors(name)))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from functools import partial
 from typing import Final, NamedTuple
 
 import dns.flags
@@ -23,7 +22,6 @@ from controllers.providers.hosted.dnssec.managed_parent import (
     ManagedParent,
     changed_delegations,
     find_managed_parent,
-    group_of_unit,
 )
 from controllers.providers.hosted.dnssec.rollover import ParentDS
 from controllers.providers.shared.context import DOMAIN_INDEX, ControllerContext
@@ -141,9 +139,8 @@ class ParentMonitor:
         if check is None or unit is None:
             return None
         request, domain = check.request, unit.spec.zone.domain_name
-        group_of = partial(group_of_unit, self._context)
-        group = group_of(unit)
-        parent = find_managed_parent(self._units, unit, group_of)
+        group = unit.spec.zone.group
+        parent = find_managed_parent(self._units, unit)
         note = ""
         if parent is not None:
             note = f"dns-api does this in Zone {parent.unit.key} if it can; see the status of the zone's delegation."
@@ -151,7 +148,7 @@ class ParentMonitor:
             parent = None
 
         # The endpoints in the request are those of the zone's own server group.
-        parent_in_group = parent if parent is not None and group_of(parent.unit) == group else None
+        parent_in_group = parent if parent is not None and parent.unit.spec.zone.group == group else None
         found = await self.observe(domain, request, _hosted_name_servers(parent_in_group, unit))
         check.is_done = True
         check.saw_ds = found.has_records

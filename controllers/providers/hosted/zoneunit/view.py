@@ -10,7 +10,6 @@ from typing import Any, Final
 from controllers.api.condition import ACCEPTED, ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.group import ENDPOINT_SLICES, HOSTED_ZONES
 from controllers.api.provider import Provider
-from controllers.api.server_group import group_of_class
 from controllers.api.zone import is_following
 from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import ZoneUnit
@@ -181,7 +180,7 @@ class ConflictingZone:
 
     @property
     def group(self) -> str:
-        return server_group(self.unit, self.zone_class, self.manifest)
+        return self.unit.spec.zone.group
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -228,7 +227,7 @@ def gather(
     zone_unit = gather_zone_unit(context, key)
     found = informers.hosted_zones.by_index(ZONE_INDEX, key)
     manifest = _get_manifest(informers, mutations, key)
-    group = server_group(zone_unit.parts[0] if zone_unit.parts else None, zone_unit.zone_class, manifest)
+    group = zone_unit.parts[0].spec.zone.group if zone_unit.parts else _group_of_snapshot(manifest)
     slices = informers.slices_of(group)
     same_domain = _find_conflicting_zones(context, informers, mutations, zone_unit.parts[0]) if zone_unit.parts else ()
     return HostedView(
@@ -247,13 +246,8 @@ def gather(
     )
 
 
-def server_group(unit: ZoneUnit | None, zone_class: ZoneClass | None, manifest: ManifestObject | None) -> str:
-    """Return the server group that a ZoneUnit records. One from an earlier release records none."""
-    if unit is not None and unit.spec.zone.controller_name is not None:
-        return unit.spec.zone.server_group or DEFAULT_SERVER_GROUP
-    if zone_class is None and manifest is not None:
-        return group_of_labels(manifest.meta.labels)
-    return group_of_class(zone_class)
+def _group_of_snapshot(manifest: ManifestObject | None) -> str:
+    return group_of_labels(manifest.meta.labels) if manifest is not None else DEFAULT_SERVER_GROUP
 
 
 def _find_conflicting_zones(
@@ -325,6 +319,8 @@ def decide_publication(view: HostedView, binding: ProviderBinding) -> PublishDec
             return PublishDecision(PublishAction.FINALIZE)
     main = view.main
     assert main is not None, "an active ZoneUnit must have part 0"
+    if main.spec.has_unknown_group:  # A guess could disclose an internal zone. The core controller rejects the Zone.
+        return PublishDecision(PublishAction.IGNORE)
     return _decide_active(view, main, binding)
 
 

@@ -19,9 +19,12 @@ from zonemodel.snapshot import page_index
 DOMAIN = Fqdn("example.test")
 NOW = "2026-11-30T12:00:00Z"
 PROVIDER = {"name": "hosted.dns.appthrust.io", "version": "v1alpha1"}
+CONTROLLER = "hosted.dns.appthrust.io/controller"
 
 
-def unit(*items: dict[str, Any], name: str = "zone", part: int = 0, **more: Any) -> ZoneUnit:
+def unit(
+    *items: dict[str, Any], name: str = "zone", part: int = 0, controller: str | None = CONTROLLER, **more: Any
+) -> ZoneUnit:
     """Build a ZoneUnit part. Extra arguments other than `spec` and `status` become metadata."""
     spec = {
         "provider": PROVIDER,
@@ -30,6 +33,7 @@ def unit(*items: dict[str, Any], name: str = "zone", part: int = 0, **more: Any)
             "observedGeneration": 1,
             "domainName": DOMAIN,
             "zoneClassRef": {"namespace": TEAM, "name": "hosted"},
+            "controllerName": controller,
         },
         "part": part,
         "recordSets": list(items),
@@ -74,7 +78,7 @@ def zone_class(**spec: Any) -> ZoneClass:
     """Build a valid ZoneClass with optional spec overrides."""
     body = {
         "provider": PROVIDER,
-        "controllerName": "hosted.dns.appthrust.io/controller",
+        "controllerName": CONTROLLER,
         "parameters": PARAMETERS,
         **spec,
     }

@@ -168,6 +168,7 @@ class Harness:
         part: int = 0,
         parts: tuple[int, ...] = (),
         generation: int = 1,
+        controller: str | None = None,
     ) -> None:
         """Create a ZoneUnit part."""
         body = {
@@ -184,6 +185,7 @@ class Harness:
                     "observedGeneration": generation,
                     "domainName": domain,
                     "zoneClassRef": {"namespace": TEAM, "name": "hosted"},
+                    "controllerName": controller or self.config.binding.controller_name,
                 },
                 "part": part,
                 "parts": list(parts),

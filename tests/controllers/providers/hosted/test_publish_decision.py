@@ -20,11 +20,11 @@ from controllers.providers.hosted.zoneunit.view import (
     decide_publication,
     find_replacement,
 )
-from tests.controllers.providers.hosted.builders import KEY, manifest, unit, zone_class
+from tests.controllers.providers.hosted.builders import CONTROLLER, KEY, manifest, unit, zone_class
 from tests.controllers.providers.hosted.harness import TEAM
 from zonemodel.hosted_zone import SOA
 
-OTHER = {"controllerName": "other.example/controller"}
+OTHER = "other.example/controller"
 FOREIGN = {"provider": {"name": "other.example", "version": "v1alpha1"}}
 SOA_VALUES = SOA(mname="ns1.dns.test", rname="hostmaster.example.test").dump()
 
@@ -67,15 +67,10 @@ def decide(found: HostedView) -> PublishDecision:
     [
         ({}, PublishAction.SERVE),
         ({"parts": ()}, PublishAction.IGNORE),
-        ({"zone_class": zone_class(**OTHER)}, PublishAction.IGNORE),
-        ({"zone_class": zone_class(**OTHER), "parts": (deleting(),)}, PublishAction.IGNORE),
-        (
-            {
-                "zone_class": None,
-                "parts": (unit(spec=FOREIGN),),
-            },
-            PublishAction.IGNORE,
-        ),
+        ({"parts": (unit(controller=OTHER),)}, PublishAction.IGNORE),
+        ({"parts": (deleting(controller=OTHER),)}, PublishAction.IGNORE),
+        ({"parts": (unit(controller=None),)}, PublishAction.IGNORE),
+        ({"parts": (deleting(controller=None),)}, PublishAction.FINALIZE),
         ({"zone_class": None}, PublishAction.FREEZE),
         ({"provider": None}, PublishAction.FREEZE),
         ({"zone_class": zone_class(parameters={})}, PublishAction.FREEZE),
@@ -162,16 +157,15 @@ EARLIER, SAME, LATER = "2026-10-31T00:00:00Z", "2026-11-01T00:00:00Z", "2026-11-
         (EARLIER, "older", {"zone_class": None}, False, False),
         (EARLIER, "older", {"zone_class": None, "published": True}, False, True),
         (EARLIER, "older", {"zone_class": zone_class(parameters={})}, False, False),
-        (EARLIER, "older", {"zone_class": zone_class(**OTHER), "published": True}, False, False),
+        (EARLIER, "older", {"controller": OTHER, "published": True}, False, False),
     ],
 )
 def test_oldest_publishable_zone_wins_domain(
     created: str, name: str, competitor: dict[str, Any], own_published: bool, loses: bool
 ) -> None:
     published = manifest() if competitor.get("published") else None
-    other = ConflictingZone(
-        unit(name=name, creationTimestamp=created), competitor.get("zone_class", zone_class()), published
-    )
+    other_unit = unit(name=name, creationTimestamp=created, controller=competitor.get("controller", CONTROLLER))
+    other = ConflictingZone(other_unit, competitor.get("zone_class", zone_class()), published)
     decision = decide(view(conflicting_zones=(other,), manifest=manifest() if own_published else None))
     assert (decision.action is PublishAction.CONFLICT) is loses
     if loses:

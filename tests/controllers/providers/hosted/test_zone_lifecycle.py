@@ -109,7 +109,7 @@ async def test_record_in_conflicting_zone_can_be_deleted(env: Harness) -> None:
 async def test_other_controllers_class_and_zones_are_ignored(env: Harness) -> None:
     await env.start_servers("ns-a")
     await env.zone_class(controllerName="other.example/controller")
-    await env.unit("zone", [item("www")])
+    await env.unit("zone", [item("www")], controller="other.example/controller")
     await env.wait_until_idle()
     unit = await env.client.get(ZONE_UNITS, namespace=TEAM, name="zone")
     found = await env.client.get(env.class_ref, namespace=TEAM, name="hosted")

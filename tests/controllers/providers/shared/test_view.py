@@ -39,7 +39,11 @@ def view(**changes: Any) -> ZoneUnitView:
     [
         ({}, ZoneUnitPhase.SYNC),
         ({"parts": ()}, ZoneUnitPhase.IGNORE),
-        ({"zone_class": FOREIGN_CLASS}, ZoneUnitPhase.IGNORE),
+        ({"parts": (unit(controller="other.example/controller"),)}, ZoneUnitPhase.IGNORE),
+        # The Go dns-api records no controller, so the ZoneClass decides, or else the provider.
+        ({"parts": (unit(controller=None),)}, ZoneUnitPhase.SYNC),
+        ({"parts": (unit(controller=None),), "zone_class": FOREIGN_CLASS}, ZoneUnitPhase.IGNORE),
+        ({"parts": (unit(controller=None, spec=FOREIGN_PROVIDER),), "zone_class": None}, ZoneUnitPhase.IGNORE),
         ({"parts": (unit(spec=FOREIGN_PROVIDER),)}, ZoneUnitPhase.SYNC),
         ({"parts": (unit(spec=FOREIGN_PROVIDER, deletionTimestamp=NOW),)}, ZoneUnitPhase.IGNORE),
         ({"parts": (unit(part=1),)}, ZoneUnitPhase.WAIT),

@@ -127,7 +127,6 @@ class Rig:
             binding=BINDING, now=lambda: self.elapsed_s, wall_clock=lambda: datetime.fromtimestamp(self.now_s, UTC)
         )
         context.informers.zone_units = self.units
-        context.informers.zone_classes = {}
         client: Any = self.api
         self.manager = KeyManager(client, context, namespace, ParentMonitor(self, context))
         self.synced = asyncio.Event()

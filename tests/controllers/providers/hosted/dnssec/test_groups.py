@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from controllers.api.zone_unit import ZoneUnit
 from controllers.providers.hosted.dnssec.inputs import ZoneInputs
 from controllers.providers.hosted.dnssec.managed_parent import find_managed_parent
 from tests.controllers.providers.hosted.dnssec.rig import POLICY, SECURE, ZONE_TTL_S, FakeUnits, Rig, zone_unit
@@ -40,10 +39,7 @@ async def test_view_gets_its_own_keys_although_the_parent_has_the_ds_record_of_t
 def test_parent_in_the_same_group_is_preferred_and_that_of_another_view_is_left_alone(
     parents: list[str], children: list[str], expected: str | None
 ) -> None:
-    def group_of(unit: ZoneUnit) -> str:
-        return unit.key.name[0]
-
-    units = [zone_unit("z.test", name=f"{each}-child") for each in children]
-    units += [zone_unit("test", name=f"{each}-parent") for each in parents]
-    found = find_managed_parent(FakeUnits(*units), units[0], group_of)  # type: ignore[arg-type]
-    assert (found and group_of(found.unit)) == expected
+    units = [zone_unit("z.test", name=f"{each}-child", zone={"serverGroup": each}) for each in children]
+    units += [zone_unit("test", name=f"{each}-parent", zone={"serverGroup": each}) for each in parents]
+    found = find_managed_parent(FakeUnits(*units), units[0])  # type: ignore[arg-type]
+    assert (found and found.unit.spec.zone.group) == expected

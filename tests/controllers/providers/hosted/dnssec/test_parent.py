@@ -9,14 +9,12 @@ from unittest.mock import AsyncMock, Mock
 import dns.message
 import pytest
 
-from controllers.api.server_group import SERVER_GROUP_FIELD
 from controllers.api.zone_unit import ZoneUnit
 from controllers.probe.address import Address
 from controllers.probe.delegation import DelegationResolver
 from controllers.probe.round import Server
 from controllers.providers.hosted.dnssec.parent import Incomplete, ParentCheck, ParentMonitor, ParentRequest, parse_ds
 from kube.informer import Change
-from tests.controllers.providers.hosted.builders import zone_class
 from tests.controllers.providers.hosted.dnssec.rig import FOREIGN_DS, FakeUnits, zone_unit
 from tests.controllers.providers.hosted.harness import item
 
@@ -94,8 +92,7 @@ class Parents:
         self.public = AsyncMock(return_value=("", (Server("public.test", (PUBLIC,)),)))
         monkeypatch.setattr(DelegationResolver, "discover_parent", self.public)
         network = Mock(query=AsyncMock(side_effect=lambda address, *_, **__: {OWN: NO_DS, PUBLIC: DS}[address]))
-        self.classes: dict[object, object] = {}
-        self.monitor = ParentMonitor(network, Mock(informers=Mock(zone_units=self.units, zone_classes=self.classes)))
+        self.monitor = ParentMonitor(network, Mock(informers=Mock(zone_units=self.units)))
 
     async def check(self, *parents: ZoneUnit, request: ParentRequest = REQUEST) -> ParentCheck:
         self.units.units = [self.child, *parents]
@@ -157,8 +154,7 @@ async def test_ds_record_is_noticed_although_another_server_is_silent(parents: P
 
 
 async def test_our_servers_do_not_answer_for_a_parent_in_another_server_group(parents: Parents) -> None:
-    parent = zone_unit("test", status=HOSTED)
-    parents.classes[parent.spec.zone.zone_class_ref.key] = zone_class(parameters={SERVER_GROUP_FIELD: "inside"})
+    parent = zone_unit("test", status=HOSTED, zone={"serverGroup": "inside"})
     found = (await parents.check(parent)).found
     assert found is not None
     assert any(found.answers)
