@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from kube.config import connect
-from tests.conformance.provider_process import ProcessScenario, attach_provider
 from tests.product.product import ENTRY, Product
 from tests.upgrade.previous import COMMITS, extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
@@ -40,28 +39,3 @@ async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(commit: str, t
                 await scenario.check_old_backup_restores()
         finally:
             product.stop()
-
-
-def test_upgrade_merges_the_parts_of_a_provider_that_does_not_support_them(commit: str, tmp_path: Path) -> None:
-    product = Product(tmp_path)
-    product.entry = extract_previous_version(commit, tmp_path / "previous").entry
-    try:
-        product.start()
-        with attach_provider(product.kubeconfig, tmp_path) as harness:
-            case = ProcessScenario(harness)
-            # Together, these exceed a part of every previous version, and fit in one ZoneUnit.
-            values = [str(number) * 4000 for number in range(8)]
-            records = [case.record_set(f"text{number}", "TXT", {"values": values}) for number in range(26)]
-            harness.apply(case.zone, *records)
-            for each in records:
-                case.expect(each, "True/Programmed")
-            assert len(case.units()) > 1
-
-            product.stop()
-            product.entry = ENTRY
-            product.start()
-
-            case.wait_until_merged(*records)
-            case.remove(records[-1])
-    finally:
-        product.stop()

@@ -217,7 +217,8 @@ def _check_group_recorded(zone: Zone, inputs: ZoneInputs) -> ConditionResult:
     return condition_false(
         Reason.MANAGED_RESOURCE_MISMATCH,
         f"ZoneUnit {inputs.units[0].key} was written by the Go dns-api or a development version, and records no server "
-        "group. Delete that ZoneUnit. The zone is then briefly unpublished, and rebuilt from its RecordSets.",
+        f"group. Copy the controllerName and any serverGroup of ZoneClass {class_key_of(zone)} to the ZoneUnit's "
+        "spec.zone, or delete this Zone and then the ZoneUnit.",
     )
 
 

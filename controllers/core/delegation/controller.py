@@ -34,7 +34,7 @@ from controllers.api.delegation import (
     read_delegation_ttl_s,
     read_glue,
 )
-from controllers.api.derived import DELEGATION, source_of
+from controllers.api.derived import DELEGATION, DELEGATION_PREFIX, source_of
 from controllers.api.group import CORE_FINALIZERS, RECORD_SETS, UNDELETE, ZONES
 from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.zone import MAX_DELEGATION_TTL_S, Zone
@@ -42,7 +42,14 @@ from controllers.api.zone_class import ZoneClass
 from controllers.api.zone_unit import UnitRecordSet, ZoneUnit
 from controllers.core.delegation.family import Family, Lookups, current_data, read_family
 from controllers.core.delegation.plan import DelegationPlan, plan_delegations
-from controllers.core.zoneunit.inputs import CHILD_INDEX, CLASS_INDEX, DOMAIN_INDEX, CoreInformers, child_keys_of
+from controllers.core.zoneunit.inputs import (
+    CHILD_INDEX,
+    CLASS_INDEX,
+    DOMAIN_INDEX,
+    CoreInformers,
+    child_keys_of,
+    zone_key_of,
+)
 from controllers.generated.derived import apply_derived
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
 from kube.client import Client
@@ -291,6 +298,15 @@ class DelegationReconciler:
             for key in child_keys_of(record_set):
                 if (zone := self._informers.zones.get(key)) is not None:
                     yield _key_of(zone)
+        if change.old is not None and change.new is None:
+            yield from self._keys_for_freed_name(change.old)
+
+    def _keys_for_freed_name(self, deleted: RecordSet) -> Iterator[ObjectKey]:
+        """Yield the domains below a parent if a RecordSet that named no child Zone had the name of a generated one."""
+        if not deleted.meta.name.startswith(DELEGATION_PREFIX) or child_keys_of(deleted):
+            return
+        if (parent := self._informers.zones.get(zone_key_of(deleted))) is not None:
+            yield from self._keys_at(f".{parent.spec.domain_name}")
 
 
 def _key_of(zone: Zone) -> ObjectKey:
