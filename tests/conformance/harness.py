@@ -349,6 +349,7 @@ def forged(kind: str, parent: Object, address: str) -> Object:
         return _named(hosted_api.manifest(ref["name"], record, domain=spec["domainName"]), **ref)
     item = {"recordSetNamespace": ref["namespace"], "recordSetName": "forged", "observedGeneration": 1, **record.dump()}
     fields = {field: spec[field] for field in ("domainName", "zoneClassRef", "adoption") if field in spec}
+    fields["controllerName"] = f"{spec['provider']['name']}/controller"
     unit = {"provider": spec["provider"], "zone": {"ref": ref, "observedGeneration": 1, **fields}, "recordSets": [item]}
     return _named(claim.manifest(kind, "", unit), **ref)
 

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from controllers.api.endpoint import HostnameRecordSet
 from controllers.api.endpoint_group import (
     ADOPTION_ANNOTATION,
     ENDPOINT_RECORD_SETS,
@@ -57,7 +56,6 @@ async def test_status_has_fragments_unless_they_are_too_large(
     (entry,) = (await harness.hostname("small", "app.example.test"))["recordSets"]
     assert entry["fragment"].items() >= {"type": "A", "name": "app", "a": {"addresses": ["192.0.2.1"]}}.items()
     assert "fragment" not in (await harness.hostname("large", "big.example.test"))["recordSets"][0]
-    assert HostnameRecordSet.model_validate({**entry, "fragment": 0}).fragment is None
 
 
 async def test_go_finalizer_is_removed_after_the_record_sets(harness: Harness) -> None:

@@ -416,6 +416,7 @@ async def test_objects_of_the_go_implementation_are_taken_over(env: Harness) -> 
         entry["provider"] = {"state": {"hostedZoneID": env.zone.id, "recordName": name, "recordType": "A"}}
     patch = [{"op": "add", "path": "/status", "value": status}]
     await env.client.patch_json(ZONE_UNITS, patch, namespace=TEAM, name="zone", subresource="status")
+    await env.client.patch_merge(ZONE_UNITS, {"spec": {"zone": {"controllerName": None}}}, namespace=TEAM, name="zone")
     for ref, name in ((ZONES, "zone"), (ZONE_UNITS, "zone"), *((RECORD_SETS, each) for each in owners)):
         core = f"dns.appthrust.io/{ref.kind.lower()}-finalizer"
         metadata = {"finalizers": [core] if ref is ZONES else [core, f"route53.{core}"]}
