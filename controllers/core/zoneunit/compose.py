@@ -61,6 +61,7 @@ from controllers.core.zoneunit.move import hold_for_replacement_zone, is_ready_t
 from controllers.core.zoneunit.parts import WITHDRAWAL_BYTES, MergedZoneUnit, assign_parts, item_matches_claim
 from controllers.core.zoneunit.replacement import (
     AWAITING_DISPLACED,
+    hold_for_included_records,
     hold_in_accepted_zone,
     hold_in_rejected_zone,
     is_generated,
@@ -508,6 +509,7 @@ class _ZoneComposer:
         hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim)
         pending += self._admit(additions, hostnames, capacity)
         held = hold_in_accepted_zone(self.draft, additions)
+        overrides = hold_for_included_records(self.draft)
         zone_result = self._add_warnings(hostnames)
         self._evaluate_disabled()
         self._mark_stale_results()
@@ -518,10 +520,10 @@ class _ZoneComposer:
             self._build_parts(pending, additions),
             zone_needs_finalizer=True,
             needs_finalizer=self.draft.owners,
-            change_set=change_set.without(held) if change_set is not None else None,
+            change_set=change_set.without(held | overrides) if change_set is not None else None,
             blocked=blocked,
             # A generated RecordSet waits without a time limit, so it needs no polling.
-            held=frozenset(moving).union(key for key in held if not is_generated(self.draft.claims[key])),
+            held=frozenset(moving).union(overrides, (key for key in held if not is_generated(self.draft.claims[key]))),
         )
 
     def merge(self) -> Composition:

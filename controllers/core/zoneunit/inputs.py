@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
@@ -17,7 +17,7 @@ from controllers.api.record_set import RecordSet, parse_record_set
 from controllers.api.record_withdrawal import RecordWithdrawal, RecordWithdrawalWaiver
 from controllers.api.zone import Zone, parse_zone
 from controllers.api.zone_class import ChangeGuard, ZoneClass, parse_zone_class
-from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitParser
+from controllers.api.zone_unit import UnitRecordSet, ZoneUnit, ZoneUnitParser, items_of
 from controllers.core.declaration.authority import AuthorityResult, ZoneDirectory, domain_keys
 from controllers.core.providercontract.contract import Contract, ContractCache, UnresolvedVersion, provider_not_found
 from controllers.core.providercontract.conversion import ConversionKey, ConversionOutcome
@@ -72,6 +72,7 @@ class ZoneInputs:
     after the timestamp `replacement_cutoff` may wait for the other deletions that its replacement needs.
     The RecordSets in `endpoint_namespaces` are generated for other namespaces, which their labels name.
     `included_zone` is the Zone in `spec.include`, whose grants and evictions follow its records.
+    `list_included` returns the live items that the Zone copies from it. It reads that whole zone, so call it only if needed.
     `lasting_delegation` says why a terminating Zone's deletion needs confirmation, if a delegation would outlast it.
     `references_result` is the result of `validate_references`, if it is known. Several steps need it, and it reads every part.
     """
@@ -97,6 +98,7 @@ class ZoneInputs:
     replacement_zone: ReplacementZone | None = None
     references_result: ConditionResult | None = None
     included_zone: Zone | None = None
+    list_included: Callable[[], list[UnitRecordSet]] = field(default=list, compare=False)
     lasting_delegation: str = ""
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
@@ -248,6 +250,7 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
     withdrawals = withdrawal_informers.for_zone(key) if withdrawal_informers is not None else ()
     claimants = set(claimants) | {claim.meta.namespace for claim in withdrawals}
     namespaces = _get_namespaces(informers, {key.namespace, *claimants})
+    included_zone = informers.directory.included_zone(zone)
     return ZoneInputs(
         key=key,
         zone=zone,
@@ -262,8 +265,20 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
         waivers=withdrawal_informers.waivers_for(withdrawals) if withdrawal_informers is not None else {},
         withdrawal_versions=resolve_withdrawal_versions(contracts, provider, withdrawals),
         authority=informers.directory.evaluate(zone),
-        included_zone=informers.directory.included_zone(zone),
+        included_zone=included_zone,
+        list_included=partial(_list_originals, informers, included_zone),
     )
+
+
+def _list_originals(informers: CoreInformers, included_zone: Zone | None) -> list[UnitRecordSet]:
+    if included_zone is None or included_zone.deleting:
+        return []
+    originals = []
+    for item in items_of(informers.zone_units.by_index(ZONE_INDEX, included_zone.key)):
+        claim = informers.record_sets.get(item.key)
+        if claim is not None and derivation_of(claim) is None and not item.deletion_requested:
+            originals.append(item)
+    return originals
 
 
 def resolve_versions(

@@ -11,9 +11,17 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final, NamedTuple
 
-from controllers.api.condition import ConditionResult, Reason, condition_unknown
-from controllers.api.derived import gives_way, possible_tenants
+from controllers.api.condition import (
+    ConditionResult,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    condition_unknown,
+    find_condition,
+)
+from controllers.api.derived import derivation_of, gives_way, possible_tenants
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
+from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet, is_active
 from controllers.api.replacement import can_replace, find_replacements, replacement_blocked
 from controllers.api.zone_unit import UnitRecordSet
@@ -26,6 +34,9 @@ AWAITING_DISPLACED: Final = condition_unknown(
     Reason.RECONCILING, "Waiting for the automatic record at this name to be deleted."
 )
 """The result of a RecordSet that displaces a derived record, if the provider cannot swap them in one step."""
+AWAITING_COPY: Final = condition_unknown(
+    Reason.RECONCILING, "The records stay until the included records that they override have been copied."
+)
 
 
 def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[ObjectKey]:
@@ -50,6 +61,60 @@ def hold_in_accepted_zone(draft: Draft, additions: Iterable[RecordSet]) -> set[O
             draft.keep_stored(key, awaiting_replacement(candidates[key]))
             held.add(key)
     return held
+
+
+def hold_for_included_records(draft: Draft) -> set[ObjectKey]:
+    """Undo the deletions of overrides until the included records that they hide have been copied. Return their keys.
+
+    The include controller writes a copy only once the override is being deleted or disabled. Without this wait, the
+    name would not exist in between, and resolvers would cache that. The wait has a time limit, because the copy may be
+    refused.
+    """
+    inputs = draft.inputs
+    if inputs.included_zone is None or not inputs.has_atomic_replacement:
+        return set()
+    deletions = [item for item in draft.new_deletions() if _may_wait_for_copy(draft, item)]
+    if not deletions:
+        return set()
+    names = {item.name for item in deletions}
+    included = _types_by_name(inputs.list_included(), names)
+    remaining = _types_by_name((item for item in draft.items.values() if not item.deletion_requested), names)
+    held = set()
+    for item in deletions:
+        if _awaits_copy(item.type, included[item.name], remaining[item.name]):
+            draft.keep_stored(item.key, AWAITING_COPY)
+            held.add(item.key)
+    return held
+
+
+def _may_wait_for_copy(draft: Draft, item: UnitRecordSet) -> bool:
+    claim = draft.claims[item.key]
+    if not item.allowed or is_active(claim) or derivation_of(claim) is not None:
+        return False
+    accepted = find_condition(claim.status.conditions, ConditionType.ACCEPTED)
+    is_waiting = accepted is not None and accepted.status is ConditionStatus.UNKNOWN
+    if accepted is None or not is_waiting:
+        return True
+    cutoff = draft.inputs.replacement_cutoff
+    return cutoff is not None and accepted.last_transition_time > cutoff
+
+
+def _awaits_copy(deleted: RecordType, included: set[RecordType], remaining: set[RecordType]) -> bool:
+    """Return whether an included record set will take the place of a deleted one. The arguments are types at one name."""
+    for original in included:
+        # One of the remaining items is either the copy, or another override that still hides the original.
+        is_settled = any(overrides(each, original) for each in remaining)
+        if can_replace(original, deleted) and not is_settled:
+            return True
+    return False
+
+
+def _types_by_name(items: Iterable[UnitRecordSet], names: set[str]) -> dict[str, set[RecordType]]:
+    found: dict[str, set[RecordType]] = {name: set() for name in names}
+    for item in items:
+        if item.name in found:
+            found[item.name].add(item.type)
+    return found
 
 
 def hold_in_rejected_zone(draft: Draft) -> None:
