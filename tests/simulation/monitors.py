@@ -13,6 +13,7 @@ import dns.rdataclass
 import dns.rdatatype
 import dns.rrset
 
+from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.group import RECORD_SETS, ZONES
 from operations.backup import dnssec_status
 from operations.restore import PAUSED
@@ -72,7 +73,9 @@ class Monitors:
         was_programmed = event.previous is not None and _reports_programmed(event.previous.object())
         evictions = (self._cluster.get(view.zone()) or {}).get("spec", {}).get("evictions", ())
         is_evicted = any(each.get("name") == record_set["spec"]["name"] for each in evictions)
-        if _reports_programmed(record_set) and not was_programmed and not is_evicted:
+        # A name server gives glue only in a referral.
+        is_glue = view.provider == HOSTED and record_set["metadata"]["name"].startswith(DELEGATION_PREFIX)
+        if _reports_programmed(record_set) and not was_programmed and not is_evicted and not is_glue:
             self._check_programmed(view, record_set["spec"])
 
     def _check_programmed(self, view: View, spec: Object) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from dataclasses import dataclass
 from typing import Final
 
 import dns.flags
@@ -17,33 +16,14 @@ from dns.rdatatype import RdataType
 from tests.conformance.drivers import Record as ProviderRecord
 from tests.simulation import faults
 from tests.simulation.cluster import NAME_SERVERS, Cluster
-from tests.simulation.generated.model import ABSENT, DELEGATED, Answer, Model, Place, Probe, Record, Zone
+from tests.simulation.generated.findings import Finding
+from tests.simulation.generated.model import ABSENT, DELEGATED, Answer, Model, Place, Probe, Zone
 from tests.simulation.resolver import ResolverCaches, proves_absence, proves_zone_cut
 from tests.simulation.site import HOSTED, TTL
 
 REGISTRY: Final = "test"
 """The parent of the top-level zones, on the cluster's `primary`."""
 _ALWAYS_ASKED: Final = (("", "DNSKEY"), ("", "NS"), ("", "MX"), ("missing.", "A"))
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """A broken promise.
-
-    Attributes:
-        subject: What it is about. After a finding, a run no longer checks that.
-        kind: The kind of the probe, or the command.
-    """
-
-    promise: str
-    subject: str
-    message: str
-    zones: tuple[Zone, ...] = ()
-    kind: str = ""
-    record: Record | None = None
-
-    def __str__(self) -> str:
-        return f"{self.promise}: {self.subject}: {self.message}"
 
 
 class Checker:
@@ -103,7 +83,7 @@ class Checker:
             answers = {self._ask(each, probe) for each in servers}
             if answers - probe.final() and str(probe) not in self.muted:
                 message = f"the answers are {_show(answers)}, and not {_show(probe.final())}"
-                yield Finding("everything_converges", str(probe), message, probe.zones, probe.kind, probe.record)
+                yield _finding_of(probe, "everything_converges", message, is_missing=ABSENT in answers)
         if probes is None:
             yield from self._wrong_delegations()
 
@@ -180,7 +160,7 @@ class Checker:
         elif str(probe) not in self.muted:
             promise = self._model.broken_promise(probe, answer)
             message = f"{server} answers {_show({answer})}, and not {_show(possible)}"
-            self._report(Finding(promise, str(probe), message, probe.zones, probe.kind, probe.record))
+            self._report(_finding_of(probe, promise, message, is_missing=not answer))
 
     def _servers_of(self, place: Place) -> list[str]:
         return [place.provider] if place.group is None else list(self._cluster.ready_servers(place.group))
@@ -294,7 +274,9 @@ class Checker:
             if server in NAME_SERVERS:
                 self._see_hosted_parent(server, zone, caches)
                 continue
-            records = [each for each in self._contents[server].get(parent.domain, ()) if each[:2] == (zone.domain, "DS")]
+            records = [
+                each for each in self._contents[server].get(parent.domain, ()) if each[:2] == (zone.domain, "DS")
+            ]
             rdatas = frozenset(dns.rdata.from_text("IN", "DS", each[3]) for each in records)
             caches.see_ds(server, rdatas, records[0][2] if records else 0, now)
 
@@ -306,13 +288,16 @@ class Checker:
         parent_caches = self._caches.get(zone.parent)
         is_parent_secure = parent_caches is not None and parent_caches.is_secure
         subject = f"zone cut of {zone}"
-        if is_parent_secure and subject not in self.muted and self._name_servers_of(server, zone):
-            if not proves_zone_cut(reply):
-                message = f"{server} answers from the child, while the signed parent proves that there is none"
-                self._report(Finding("signed_zone_validates", subject, message, (zone, zone.parent), "cut"))
+        if is_parent_secure and self._name_servers_of(server, zone) and not proves_zone_cut(reply):
+            message = f"{server} answers from the child, while the signed parent proves that there is none"
+            self._report(Finding("signed_zone_validates", subject, message, (zone, zone.parent), "cut"))
 
     def _report_bogus(self, zone: Zone, message: str) -> None:
         self._report(Finding("signed_zone_validates", f"signatures of {zone}", message, (zone,), "signature"))
+
+
+def _finding_of(probe: Probe, promise: str, message: str, *, is_missing: bool) -> Finding:
+    return Finding(promise, str(probe), message, probe.zones, probe.kind, probe.record, is_missing)
 
 
 def _is_denial_by(reply: dns.message.Message, zone: Zone) -> bool:

@@ -16,7 +16,15 @@ Pair = tuple[str, str]
 
 _READING: Final = (
     *("zone list", "zone show", "zone history", "zone export", "record list", "name-server list", "token list"),
-    *("key list", "key show", "dnssec status", "dnssec export", "withdrawal list", "ownership show", "ownership verify"),
+    *(
+        "key list",
+        "key show",
+        "dnssec status",
+        "dnssec export",
+        "withdrawal list",
+        "ownership show",
+        "ownership verify",
+    ),
     *("plan", "get", "describe", "wait", "events", "check-zone", "query", "trace", "verify", "doctor", "backup"),
     "migrate external-dns",
 )

@@ -11,16 +11,17 @@ from functools import partial
 from typing import Final
 
 from tests.simulation import faults
-from tests.simulation.cluster import ADDRESSES, Cluster, run_cluster
+from tests.simulation.cluster import Cluster, run_cluster
 from tests.simulation.generated import coverage
-from tests.simulation.generated.checks import REGISTRY, Finding
+from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice, NoCandidateError
+from tests.simulation.generated.findings import Finding
 from tests.simulation.generated.installation import CAPPED, draw_installation, zone_manifest
 from tests.simulation.generated.model import ABSENT
 from tests.simulation.generated.run import STEPS, Run
 from tests.simulation.generated.steps import edits, moves, signing, tenants, zones
 from tests.simulation.promises import delete_all_zones
-from tests.simulation.site import NAME_SERVER_ADDRESS, create_namespaces, wait_until_programmed
+from tests.simulation.site import create_namespaces, wait_until_programmed
 from tests.simulation.web_servers import WEB_ADDRESSES, start_web_server
 
 STEP_NUMBERS: Final = tuple(range(1, 41))
@@ -128,8 +129,6 @@ def _set_up(run: Run, dice: Dice) -> None:
     create_namespaces(cluster)
     cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": CAPPED}})
     cluster.primary.add_zone(REGISTRY)
-    # Commands query the address that the NS records of all public zones lead to.
-    run.world.network.services[NAME_SERVER_ADDRESS] = [ADDRESSES[each] for each in cluster.ready_servers("")]
     cluster.listeners.append(partial(signing.follow_ds_records, run))
     run.web_servers = {each: start_web_server(run.world, each) for each in WEB_ADDRESSES}
     run.chores.append(edits.repeat_failed_edits)

@@ -5,9 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.group import RECORD_SETS
 from tests.simulation.backends import BACKENDS, RFC2136_PORT
-from tests.simulation.cluster import ADDRESSES, DNS_PORT, INTERNAL_GROUP, PRIMARY_PORT, Cluster, Features, Object
+from tests.simulation.cluster import (
+    ADDRESSES,
+    DNS_PORT,
+    INTERNAL_GROUP,
+    NAME_SERVERS,
+    PRIMARY_PORT,
+    Cluster,
+    Features,
+    Object,
+)
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.model import Model, Place, Record, Zone
 from tests.simulation.paths import SOURCES
@@ -179,7 +189,7 @@ class _Drawing:
 def can_be_signed(zone: Zone) -> bool:
     """Return whether the zone is hosted, public, and has a parent that the manager can query."""
     has_queryable_parent = zone.parent is None or zone.parent.place.provider in (HOSTED, "rfc2136")
-    is_forward_primary = zone.domain.endswith(".test") and "secondary" not in zone.features
+    is_forward_primary = zone.domain.endswith(".test") and not zone.features & {"secondary", "converted"}
     return zone.place == PUBLIC and has_queryable_parent and is_forward_primary
 
 
@@ -209,7 +219,7 @@ class ZoneView(View):
 
     def _is_declared_by(self, record_set: Object, change: Change) -> bool:
         metadata, spec = record_set["metadata"], record_set["spec"]
-        is_generated = "dns.appthrust.io/tenant" in metadata.get("labels", {})
+        is_generated = metadata.get("labels", {}).get(MANAGED_BY_LABEL, "").startswith("dns-api-")
         found = (metadata["namespace"], spec["zoneRef"]["name"], spec["name"], spec["type"])
         is_match = found == (change.author, self.name, change.label, change.type)
         return is_match and not is_generated and "deletionTimestamp" not in metadata
@@ -228,10 +238,15 @@ def zone_class(cluster: Cluster, zone: Zone, dice: Dice, name: str, place: Place
     if "guard" in zone.features:
         spec["changeGuard"] = CHANGE_GUARD
     if place.provider == HOSTED:
+        spec["parameters"]["nameServers"][0]["addresses"] = addresses_of(place)  # Commands query them.
         spec["parameters"] |= _signing_parameters(zone, dice.about(zone))
     elif "ownership" in zone.features:
         spec["parameters"]["ownership"] = {"mode": "Snapshot", "ownerID": "simulated"}
     return manifest
+
+
+def addresses_of(place: Place) -> list[str]:
+    return [ADDRESSES[name] for name, group in NAME_SERVERS.items() if group == place.group]
 
 
 def _signing_parameters(zone: Zone, dice: Dice) -> Object:
@@ -241,7 +256,7 @@ def _signing_parameters(zone: Zone, dice: Dice) -> Object:
     if zone.parent is None:
         parents = [f"{LOOPBACK}:{PRIMARY_PORT}"]
     elif zone.parent.place == PUBLIC:
-        parents = [f"{ADDRESSES[each]}:{DNS_PORT}" for each in ("ns-0", "ns-1")]
+        parents = [f"{each}:{DNS_PORT}" for each in addresses_of(PUBLIC)]
     else:
         parents = [f"{LOOPBACK}:{RFC2136_PORT}"]
     dnssec = {

@@ -1,4 +1,9 @@
-"""Faults that generated runs find, and that are not fixed yet."""
+"""Faults that generated runs have found, and that are not fixed yet.
+
+A run that meets one stops checking the name or zone concerned, and goes on. Describe a fault as narrowly as you can,
+because it hides every other fault that looks like it. `test_generated.py` replays the steps of each as a strict expected
+failure, so its entry must go when it is fixed.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +11,84 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from tests.simulation.generated.checks import Finding
+from tests.simulation.generated.findings import Finding
 
 
 @dataclass(frozen=True, slots=True)
 class KnownFault:
+    """`seed` and `steps` are a run that has it, as `python -m tests.simulation --count 50 --reduce NAME` prints them."""
+
     name: str
+    description: str
     explains: Callable[[Finding], bool]
+    seed: int
+    steps: tuple[int, ...]
 
 
-KNOWN_FAULTS: Final[tuple[KnownFault, ...]] = ()
+KNOWN_FAULTS: Final[list[KnownFault]] = []
 
 
 def recognize(finding: Finding) -> KnownFault | None:
     return next((each for each in KNOWN_FAULTS if each.explains(finding)), None)
+
+
+def _known(seed: int, *steps: int) -> Callable[[Callable[[Finding], bool]], None]:
+    def register(explains: Callable[[Finding], bool]) -> None:
+        KNOWN_FAULTS.append(KnownFault(explains.__name__, explains.__doc__ or "", explains, seed, steps))
+
+    return register
+
+
+def _after(finding: Finding, event: str) -> bool:
+    return any(event in each.events for each in finding.zones)
+
+
+# New children
+
+
+@_known(0)
+def child_hides_names_of_its_parent(finding: Finding) -> bool:
+    """A new child zone takes the parent's records below its domain offline."""
+    is_covered = finding.record is not None and finding.record.label.endswith(".lab")
+    return is_covered and _after(finding, "child created")
+
+
+@_known(0)
+def child_answers_before_its_parent_has_the_cut(finding: Finding) -> bool:
+    """A name server answers from a hosted child while the signed parent proves that it does not exist."""
+    is_coming_or_going = bool(finding.zones) and bool(finding.zones[0].events & {"created", "deleted"})
+    return finding.kind == "cut" and is_coming_or_going
+
+
+@_known(0)
+def view_refuses_delegation_of_a_tenant(finding: Finding) -> bool:
+    """A view without grants of its own does not delegate a child that the included Zone has allowed."""
+    if finding.kind != "delegation" or finding.promise != "everything_converges":
+        return False
+    child, parent = finding.zones
+    return parent.included is not None and child.namespace != parent.namespace
+
+
+# Moves
+
+
+@_known(0)
+def move_deletes_pointers(finding: Finding) -> bool:
+    """The automatic PTR records of a zone go when its move starts or finishes."""
+    return finding.kind == "pointer" and finding.is_missing and _after(finding, "moving")
+
+
+@_known(0)
+def refused_record_blocks_move(finding: Finding) -> bool:
+    """A move cannot finish while a refused RecordSet has a finalizer of its own."""
+    is_stuck = finding.promise == "command_can_be_repeated" and finding.kind == "zone move"
+    return is_stuck and "blocked by finalizer" in finding.message and _after(finding, "attacked")
+
+
+# Deletion
+
+
+@_known(0)
+def tenant_takes_name_during_undelete(finding: Finding) -> bool:
+    """A RecordSet that was refused as a conflict gets the name while its zone is deleted and brought back."""
+    return finding.promise == "name_keeps_its_tenant" and _after(finding, "undeleting")

@@ -112,6 +112,10 @@ class Record:
         return f"{self.label} {self.type} in {self.zone}"
 
     @property
+    def is_editable(self) -> bool:
+        return not self.is_frozen and self.is_admitted.target is True
+
+    @property
     def name(self) -> str:
         return f"{self.label}.{self.zone.domain}"
 
@@ -156,6 +160,10 @@ class Zone:
 
     def __str__(self) -> str:
         return self.key
+
+    def abandon(self) -> None:
+        self.is_abandoned = True
+        self.is_open = False
 
     def add(self, record: Record) -> Record:
         self.records[record.label, record.type] = record
@@ -296,7 +304,9 @@ class Model:
     def possible(self, server: object, probe: Probe) -> set[Answer]:
         """Return what a server may answer now. It must not go back to a value that it has replaced."""
         key = str(probe)
-        return _first_answers([each.possible(self._oldest.get((server, key, each.history), 0)) for each in probe.layers])
+        return _first_answers(
+            [each.possible(self._oldest.get((server, key, each.history), 0)) for each in probe.layers]
+        )
 
     def observe(self, server: object, probe: Probe, answer: Answer) -> None:
         """Note that a server has given one of the possible answers."""
@@ -358,7 +368,9 @@ class Model:
                 if record.type == "A" and address.startswith(REVERSE_PREFIX):
                     layer = Layer(record.history, switches, (address, record.name))
                     name = ip_address(address).reverse_pointer
-                    yield Probe("pointer", reverse.place, reverse.domain, name, "PTR", (layer,), (zone, reverse), record)
+                    yield Probe(
+                        "pointer", reverse.place, reverse.domain, name, "PTR", (layer,), (zone, reverse), record
+                    )
 
     def _of_delegations(self, child: Zone) -> Iterator[Probe]:
         if child.parent is None:

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, IPv6Address
 from typing import Any, Final
 from unittest.mock import patch
 
-from controllers.api.group import ZONES
+from controllers.api.group import RECORD_SETS, ZONES
 from kube.errors import KubeError
 from tests.cli.command import Result
 from tests.product.harness import condition
 from tests.simulation import faults
 from tests.simulation.cluster import Cluster, Object
-from tests.simulation.generated.checks import Checker, Finding
+from tests.simulation.generated.checks import Checker
 from tests.simulation.generated.dice import Dice
+from tests.simulation.generated.findings import Finding
 from tests.simulation.generated.installation import Installation, ZoneView, view_of
 from tests.simulation.generated.known import recognize
 from tests.simulation.generated.model import REVERSE_PREFIX, Probe, Record, Zone
@@ -97,12 +98,13 @@ class Run:
         else:
             self.note(f"KNOWN FAULT {fault.name}: {finding}")
             self.known.add(fault.name)
+            if finding.promise == "name_keeps_its_tenant":  # The model cannot follow a name to a new tenant.
+                finding.zones[0].abandon()
 
     def abandon(self, zone: Zone, promise: str, command: str, message: str) -> None:
         """Report a fault after which the state of a zone is unknown."""
         self.report(Finding(promise, f"{command} of {zone}", message, (zone,), command))
-        zone.is_abandoned = True
-        zone.is_open = False
+        zone.abandon()
 
     def new_value(self, rdtype: str = "A") -> str:
         """Return a value that no other change has. It contains the number of the step."""
@@ -186,7 +188,7 @@ class Run:
             return  # Controllers do not wait for a name server that is cut off.
         for each in self.checker.divergences(probes, is_settled=False):
             message = f"`{command}` has succeeded, but {each.message}"
-            self.report(Finding("command_does_what_it_says", each.subject, message, each.zones, each.kind, each.record))
+            self.report(replace(each, promise="command_does_what_it_says", message=message))
 
     def _on_sent(self, sender: Process, _request: str) -> None:
         if sender.name == "command" and self._on_command_write is not None:
@@ -290,12 +292,32 @@ class Run:
         self.note("  settled")
 
     def _report_unsettled(self, divergences: list[Finding]) -> None:
+        for record in self.uncertain_records:
+            message = "no edit is acknowledged, although there are no faults"
+            divergences.append(Finding("everything_converges", str(record), message, (record.zone,), "edit", record))
         for each in divergences:
-            self.report(each)
-        for record in self.open_records:
-            if not record.history.is_certain:
-                message = "no edit is acknowledged, although there are no faults"
-                self.report(Finding("everything_converges", str(record), message, (record.zone,), "edit", record))
+            self.report(replace(each, message=f"{each.message}. Status: {self._describe_problems(each)}"))
+
+    @property
+    def uncertain_records(self) -> list[Record]:
+        """The records whose last edit has an unknown outcome, and can be repeated."""
+        editable = [each for each in self.open_records if each.is_editable and str(each) not in self.checker.muted]
+        return [each for each in editable if not each.history.is_certain]
+
+    def _describe_problems(self, finding: Finding) -> list[str]:
+        """Return the conditions that are not true, of the Zones and RecordSets that a finding is about."""
+        names = {each.name for each in finding.zones}
+        label = finding.record.label if finding.record else None
+        objects = [each for each in map(self.stored, finding.zones) if each is not None]
+        for each in self.cluster.list(RECORD_SETS):
+            if each["spec"]["zoneRef"]["name"] in names and each["spec"]["name"] == label:
+                objects.append(each)
+        problems = []
+        for each in objects:
+            conditions = each.get("status", {}).get("conditions", ())
+            for found in (one for one in conditions if one["status"] != "True" and one["type"] != "Delegated"):
+                problems.append(f"{each['kind']} {each['metadata']['name']}: {found['reason']}: {found['message']}")
+        return problems
 
     def is_blocked(self, zone: Zone) -> bool:
         """Return whether the change guard waits for a confirmation."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from tests.simulation import faults
 from tests.simulation.cluster import API, GATEWAY, MANAGERS, NAME_SERVERS
-from tests.simulation.generated.checks import Finding
 from tests.simulation.generated.dice import Dice
+from tests.simulation.generated.findings import Finding
 from tests.simulation.generated.model import ABSENT, Record
 from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits

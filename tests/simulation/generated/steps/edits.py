@@ -27,11 +27,7 @@ _WAIT: Final = ("--timeout", "20s")
 def editable(run: Run, zones: Iterable[Zone] | None = None) -> list[Record]:
     """Return the records that their authors can edit now."""
     wanted = run.model.zones if zones is None else list(zones)
-    return [each for each in run.open_records if each.zone in wanted and each.writer in EDITABLE and _is_allowed(each)]
-
-
-def _is_allowed(record: Record) -> bool:
-    return not record.is_frozen and record.is_admitted.target is True
+    return [each for each in run.open_records if each.zone in wanted and each.writer in EDITABLE and each.is_editable]
 
 
 def by_manifest(run: Run) -> list[Record]:
@@ -100,12 +96,11 @@ def _special_record_set(run: Run, record: Record) -> Object:
 
 
 def repeat_failed_edits(run: Run) -> bool:
-    """Give each record whose last edit has an unknown outcome a new value. Return whether there was one."""
-    uncertain = [each for each in run.open_records if not each.history.is_certain and _is_allowed(each)]
-    uncertain = [each for each in uncertain if str(each) not in run.checker.muted]
+    """Write each record whose last edit has an unknown outcome again. Return whether there was one."""
+    uncertain = run.uncertain_records
     for record in uncertain:
-        # A request that has failed again changes nothing, so it need not have a new value.
-        write(run, Dice(f"retry {record}"), record, frozenset({min(record.history.latest or new_answer(run, record))}))
+        values = record.history.latest or new_answer(run, record)
+        write(run, Dice(f"retry {record}"), record, frozenset({min(values)}))
     return bool(uncertain)
 
 
@@ -150,7 +145,10 @@ def run_record_command(run: Run, dice: Dice, record: Record, answer: Answer, *ar
     result = run.command(*arguments, interruption=draw_interruption(run, dice, others, 2))
     version.is_acknowledged = result.code == 0
     if version.is_acknowledged and was_certain:
-        run.expect_done(" ".join(arguments[:2]), [each for each in run.probes_of(record.zone, record) if answer or each.kind == "record"])
+        run.expect_done(
+            " ".join(arguments[:2]),
+            [each for each in run.probes_of(record.zone, record) if answer or each.kind == "record"],
+        )
 
 
 def _target(record: Record) -> list[str]:
@@ -213,7 +211,9 @@ def edit_with_file(run: Run, dice: Dice) -> None:
 
 @step(1.5, "zone import")
 def import_record(run: Run, dice: Dice) -> None:
-    own = [each for each in by_manifest(run) if each.author == each.zone.namespace and each.zone.place.group is not None]
+    own = [
+        each for each in by_manifest(run) if each.author == each.zone.namespace and each.zone.place.group is not None
+    ]
     record = dice.pick("record", (each for each in own if each.zone not in run.moves))
     zone = record.zone
     stored = run.stored(zone)
@@ -225,7 +225,14 @@ def import_record(run: Run, dice: Dice) -> None:
         f"$ORIGIN {zone.domain}.\n$TTL {TTL}\n@ SOA ns.example.net. admin 1 3600 600 86400 60\n"
         f"@ NS ns.example.net.\n{record.label} {record.type} {min(answer)}\n"
     )
-    target = ["--name", zone.name, "--zone-class", f"{class_ref['namespace']}/{class_ref['name']}", "-n", zone.namespace]
+    target = [
+        "--name",
+        zone.name,
+        "--zone-class",
+        f"{class_ref['namespace']}/{class_ref['name']}",
+        "-n",
+        zone.namespace,
+    ]
     run_record_command(run, dice, record, answer, "zone", "import", str(file), "--apply", *target, *_WAIT)
 
 

@@ -28,7 +28,9 @@ def _destinations(run: Run, zone: Zone) -> list[Place]:
 
 
 def _can_move(run: Run, zone: Zone) -> bool:
-    is_plain = zone.included is None and zone is not run.model.reverse and "secondary" not in zone.features
+    is_plain = (
+        zone.included is None and zone is not run.model.reverse and not zone.features & {"secondary", "converted"}
+    )
     is_ours = zone.namespace == PLATFORM and zone.place.provider != "external"
     return is_plain and is_ours and "move" not in zone.features and bool(_destinations(run, zone))
 
@@ -43,7 +45,7 @@ def start_move(run: Run, dice: Dice) -> None:
     run.retry(partial(cluster.apply, zone_class(cluster, zone, run.installation.dice, class_name, place)))
     zones.set_foreign_record(run, zone)  # The command rightly refuses to leave it behind.
     zone.features.add("move")
-    zone.events.add("move started")
+    zone.events.add("moving")
     if place == PUBLIC and zone.place != PUBLIC and not zone.has_pointers.target:
         zone.has_pointers.turn(None)  # With `all`, the reverse zone selects the new Zone.
     before = {each["metadata"]["name"] for each in cluster.list(ZONES)}
@@ -68,7 +70,11 @@ def _copy_tenants_records(run: Run, zone: Zone) -> None:
     wanted = {(each.author, each.label, each.type) for each in zone.records.values() if each.writer == "manifest"}
     for each in run.cluster.list(RECORD_SETS):
         metadata, spec = each["metadata"], each["spec"]
-        is_wanted = (metadata["namespace"], spec["name"], spec["type"]) in wanted and "deletionTimestamp" not in metadata
+        is_wanted = (
+            metadata["namespace"],
+            spec["name"],
+            spec["type"],
+        ) in wanted and "deletionTimestamp" not in metadata
         if is_wanted and spec["zoneRef"]["name"] == zone.name and metadata["namespace"] != zone.namespace:
             zone_ref = {"namespace": successor.namespace, "name": successor.name}
             copy = spec | {"zoneRef": zone_ref, "provider": provider_ref(successor.place.provider)}
@@ -95,6 +101,8 @@ def end(run: Run, dice: Dice, zone: Zone) -> None:
         del run.moves[zone]
         if zone.has_pointers.target is None:
             zone.has_pointers.turn(False)
+        run.settle()
+        zone.events.discard("moving")
 
 
 def _finish(run: Run, dice: Dice, zone: Zone) -> bool:
@@ -124,7 +132,7 @@ def _finish(run: Run, dice: Dice, zone: Zone) -> bool:
     run.monitors.watch(Site.of(run.view(zone)))
     _clean_up(run, dice, zone, old)
     run.settle()
-    zone.events.discard("move finishing")
+    zone.events -= {"moving", "move finishing"}
     return True
 
 

@@ -78,7 +78,15 @@ def add_and_remove_name_server(run: Run, dice: Dice) -> None:
     run.settle()
     name = "ns2.example.net"
     interruption = edits.draw_interruption(run, dice, edits.editable(run), 3)
-    run.command("name-server", "add", f"{name}=203.0.113.53", "--api", "203.0.113.1", "--update-zones", interruption=interruption)
+    run.command(
+        "name-server",
+        "add",
+        f"{name}=203.0.113.53",
+        "--api",
+        "203.0.113.1",
+        "--update-zones",
+        interruption=interruption,
+    )
     run.command("name-server", "remove", name, "--update-zones")
 
 
@@ -93,7 +101,16 @@ def change_foreign_ownership(run: Run, dice: Dice) -> None:
     server.set_records(zone.domain, f"_dnsweaver.{FOREIGN}.{zone.domain}", "TXT", TTL, marker)
     keys = run.cluster.folder / "tsig.key"
     keys.write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}\n")
-    options = ("--zone", zone.domain, "--server", f"{HOST}:{RFC2136_PORT}", "--tsig-keys", str(keys), "--owner", "other")
+    options = (
+        "--zone",
+        zone.domain,
+        "--server",
+        f"{HOST}:{RFC2136_PORT}",
+        "--tsig-keys",
+        str(keys),
+        "--owner",
+        "other",
+    )
     for command in (["migrate"], ["restore"], ["release", "--markers"]):
         interruption = edits.draw_interruption(run, dice.about(command), edits.editable(run, [zone]), 3)
         if run.command("ownership", *command, *options, interruption=interruption).code != 0:

@@ -7,8 +7,9 @@ from typing import Final
 
 from controllers.api.group import SECRETS
 from tests.simulation.cluster import Object
-from tests.simulation.generated.checks import REGISTRY, Finding
+from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice
+from tests.simulation.generated.findings import Finding
 from tests.simulation.generated.installation import can_be_signed
 from tests.simulation.generated.model import Zone
 from tests.simulation.generated.run import Run, step
@@ -59,7 +60,9 @@ def wait_for_phase(run: Run, zone: Zone, phase: str | None) -> bool:
 
 def signed_zones(run: Run) -> list[Zone]:
     """Return the signed zones whose keys may change now. A frozen child cannot change its DS records."""
-    signed = [each for each in run.open_zones if "signed" in each.features and f"keys of {each}" not in run.checker.muted]
+    signed = [
+        each for each in run.open_zones if "signed" in each.features and f"keys of {each}" not in run.checker.muted
+    ]
     return [each for each in signed if _is_at_rest(run, each)]
 
 

@@ -93,7 +93,9 @@ def attack_record(run: Run, dice: Dice) -> None:
 @step(2.5)
 def attack_with_zone(run: Run, dice: Dice) -> None:
     """Create a Zone for a domain that has an owner, or below it without consent, or over another tenant's names."""
-    zone = dice.pick("zone", (each for each in _attackable(run) if each.place == PUBLIC and "deleted" not in each.events))
+    zone = dice.pick(
+        "zone", (each for each in _attackable(run) if each.place == PUBLIC and "deleted" not in each.events)
+    )
     attacks = [(OUTSIDER, zone.domain, ANCHOR), (OUTSIDER, f"rogue.{zone.domain}", "www")]
     login = zone.records.get((LOGIN, "A"))
     if login is not None and login.history.versions[0].answer and not login.is_frozen:
@@ -159,5 +161,7 @@ def revoke_grant(run: Run, dice: Dice) -> None:
 
 @step(5)
 def edit_frozen_record(run: Run, dice: Dice) -> None:
-    record = dice.pick("record", (each for each in run.open_records if each.is_frozen and each.writer in edits.EDITABLE))
+    record = dice.pick(
+        "record", (each for each in run.open_records if each.is_frozen and each.writer in edits.EDITABLE)
+    )
     edits.send(run, dice, record, frozenset({_refused_value(run, record.author, record.type)}))

@@ -9,13 +9,13 @@ from controllers.api.group import ZONE_CLASSES
 from tests.simulation.cluster import Object
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice
-from tests.simulation.generated.installation import PUBLIC, can_have_pointers, zone_class, zone_manifest
+from tests.simulation.generated.installation import PUBLIC, addresses_of, can_have_pointers, zone_class, zone_manifest
 from tests.simulation.generated.model import ABSENT, Record, Zone
 from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits
 from tests.simulation.generated.steps.tenants import attack_zone, withdraw_attacks
 from tests.simulation.paths import SecondaryPath
-from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, NAME_SERVER_ADDRESS, PLATFORM, TTL, Site
+from tests.simulation.site import FOREIGN, FOREIGN_ADDRESS, PLATFORM, TTL, Site
 
 # Creation
 
@@ -29,13 +29,18 @@ def prepare(run: Run, zone: Zone) -> None:
         cluster.primary.add_zone(zone.domain, SecondaryPath.ZONE_TEXT)
     elif zone.place == PUBLIC:
         server = zone.add(Record(zone, run.view(zone).name_server, zone.namespace, "class"))
-        server.history.declare(frozenset({NAME_SERVER_ADDRESS}))
+        server.history.declare(frozenset(addresses_of(PUBLIC)))
         if zone.parent is None and zone.domain.endswith(REGISTRY):
             cluster.primary.set_records(REGISTRY, zone.domain, "NS", TTL, f"{server.name}.")
     run.retry(partial(cluster.apply, zone_class(cluster, zone, run.installation.dice, zone.name, zone.place)))
     zone.exists.turn(True)
     zone.is_delegated.turn(zone.parent is not None)
     zone.is_including.turn(zone.included is not None)
+    _expect_pointers(run, zone)
+
+
+def _expect_pointers(run: Run, zone: Zone) -> None:
+    """A reverse zone that selects all forward zones also takes new ones."""
     reverse = run.model.reverse
     if reverse is not None and "named" not in reverse.features and reverse.exists.target:
         zone.has_pointers.turn(can_have_pointers(run.model, zone, is_named=False))
@@ -79,7 +84,9 @@ def create_zone(run: Run, dice: Dice) -> None:
             run.expect_done("zone create", [each for each in run.probes_of(zone) if each.kind == "record"])
     run.calm_down()
     if stored := run.stored(zone):
-        manifest["spec"]["zoneClassRef"] = stored["spec"]["zoneClassRef"]  # It is immutable, and the command has its own form.
+        manifest["spec"]["zoneClassRef"] = stored["spec"][
+            "zoneClassRef"
+        ]  # It is immutable, and the command has its own form.
     run.cluster.apply(manifest)
     run.settle()
     fill(run, dice, zone)
@@ -145,7 +152,7 @@ def _undelete(run: Run, dice: Dice, zone: Zone, others: list[Record]) -> None:
     if "tenants" in zone.features and dice.chance("attack", 0.4):
         attack_zone(run, dice, zone)
         run.world.sleep(2.0)
-    zone.events.add("undeleted")
+    zone.events.add("undeleting")
     zone.exists.turn(True)
     edits.allow_unchecked_addresses(zone)
     for view in _including(run, zone):
@@ -160,7 +167,8 @@ def _undelete(run: Run, dice: Dice, zone: Zone, others: list[Record]) -> None:
 
     if run.insist(zone, "zone undelete", interruption=interruption, is_done=has_zone):
         run.settle()
-        zone.is_open = True
+        zone.events -= {"undeleting", "undelete killed"}
+        zone.is_open = not zone.is_abandoned
 
 
 # Settings
@@ -192,7 +200,9 @@ def switch_address_filter(run: Run, dice: Dice) -> None:
         if _change_setting(run, dice, record.zone, "zone sources", "--exclude-network", address, "--force"):
             run.settle()
             record.is_admitted.turn(True)
-            _change_setting(run, dice.about("undo"), record.zone, "zone sources", "--exclude-network", "none", "--force")
+            _change_setting(
+                run, dice.about("undo"), record.zone, "zone sources", "--exclude-network", "none", "--force"
+            )
 
 
 @step(1, "zone set")
@@ -290,6 +300,9 @@ def convert_secondary(run: Run, dice: Dice) -> None:
     zone = _secondary(run, dice)
     run.settle()
     zone.is_open = False
+    zone.features.discard("secondary")
+    zone.features.add("converted")
+    _expect_pointers(run, zone)
 
     def is_primary() -> bool:
         return "secondary" not in (run.stored(zone) or {})["spec"]
