@@ -14,7 +14,7 @@ from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.errors import Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
-from operations.api.conditions import DeletionGoal
+from operations.api.conditions import DeletionGoal, find_condition
 from operations.api.identity import has_role
 from operations.backup import dnssec_status
 from operations.errors import CommandError
@@ -86,8 +86,19 @@ class Deletion:
     @property
     def owners(self) -> list[tuple[str, Owner]]:
         """What manages the Zone or its records, each with the name of the managed object."""
-        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in self.own_records)]
+        records = [each for each in self.own_records if not self._is_refused_guest(each)]
+        found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in records)]
         return [(label, owner) for label, owner in found if owner]
+
+    def _is_refused_guest(self, record: Record) -> bool:
+        """Return whether another namespace has asked for a record in vain.
+
+        Anyone can do that, and can label the RecordSet as managed by something. It must not keep the zone alive.
+        """
+        accepted = find_condition(record.manifest, "Accepted") or {}
+        programmed = find_condition(record.manifest, "Programmed") or {}
+        is_guest = record.key.namespace != self.zone["metadata"]["namespace"]
+        return is_guest and accepted.get("status") == "False" and programmed.get("status") != "True"
 
 
 async def plan_deletion(
