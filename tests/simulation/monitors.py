@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
-import dns.dnssec
-import dns.exception
-import dns.message
-import dns.name
-import dns.rdataclass
-import dns.rdatatype
-import dns.rrset
+import dns.rdata
 
 from controllers.api.derived import DELEGATION_PREFIX
 from controllers.api.group import RECORD_SETS, ZONES
@@ -20,7 +13,8 @@ from operations.restore import PAUSED
 from standalone.store.record import Event
 from tests.product.harness import is_programmed
 from tests.simulation import faults
-from tests.simulation.cluster import API, MANAGERS, Cluster, Object
+from tests.simulation.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object
+from tests.simulation.resolver import ResolverCaches
 from tests.simulation.site import ANCHOR, HOSTED, SIGNED_TTL, Site, View, only
 from tests.simulation.world import Process
 
@@ -104,79 +98,49 @@ def path_of(request: str) -> str:
     return next((path for marker, path in markers.items() if marker in request), API)
 
 
-@dataclass
 class Validator:
-    """The registrar of a signed zone, and resolvers that cache its DS and DNSKEY sets for their full TTL."""
+    """The registrar of a signed zone, and the resolvers that validate it whenever a name server changes its answers."""
 
-    view: View
-    _cached: dict[tuple[str, frozenset[str]], tuple[dns.rrset.RRset, float]] = field(default_factory=dict)
-
-    def __post_init__(self) -> None:
-        self.view.cluster.listeners.append(self._register_ds)
+    def __init__(self, view: View, *labels: str) -> None:
+        self._view = view
+        self._caches = ResolverCaches(view.domain)
+        self._problems: list[str] = []
+        names = [f"{label}.{view.domain}" for label in (ANCHOR, "missing", *labels)]
+        self._questions = [(view.domain, "DNSKEY"), *((name, "A") for name in names)]
+        view.cluster.listeners.append(self._register_ds)
+        view.cluster.zone_listeners.append(lambda *_: self._observe())
 
     @property
     def status(self) -> Object:
-        zone = self.view.cluster.get(self.view.zone())
+        zone = self._view.cluster.get(self._view.zone())
         return dnssec_status(zone) if zone else {}
 
-    @property
-    def key_signing_keys(self) -> set[int]:
-        return {each["tag"] for each in self.status.get("keys", ()) if each["role"] == "KSK"}
-
     def wait_until_secure(self) -> None:
-        """Validate often until the parent has the DS record and no rollover is in progress."""
-        world = self.view.cluster.world
-        deadline = world.now + 3600
-        while self.status.get("phase") != "Secure":
-            assert world.now < deadline, f"{self.view.name} did not become secure: {self.status}"
-            self.validate()
-            world.sleep(SIGNED_TTL / 2)
+        """Wait until the parent has the DS record and no rollover is in progress."""
+        world = self._view.cluster.world
+        world.poll_until(lambda: self.status.get("phase") == "Secure", lambda: f"the phase Secure: {self.status}", 3600)
+        self.validate()
+
+    def validate(self) -> None:
+        """Raise AssertionError if a resolver would have rejected an answer, now or at any earlier time."""
+        self._observe()
+        assert self._caches.is_secure, "the parent has no DS record"
+        assert not self._problems, self._problems[0]
 
     def _register_ds(self, event: Event) -> None:
-        key, domain = event.record.key, self.view.domain
-        if (key.plural, key.name) == (ZONES.plural, self.view.name) and (wanted := self.status.get("ds")):
-            self._remember_ds()
-            self.view.cluster.primary.set_records("test", domain, "DS", SIGNED_TTL, *wanted)
+        key = event.record.key
+        if (key.plural, key.name) == (ZONES.plural, self._view.name) and (wanted := self.status.get("ds")):
+            self._view.cluster.primary.set_records("test", self._view.domain, "DS", SIGNED_TTL, *wanted)
+            rdatas = frozenset(dns.rdata.from_text("IN", "DS", each) for each in wanted)
+            self._caches.see_ds("parent", rdatas, SIGNED_TTL, self._view.cluster.world.time())
+            self._observe()
 
-    def validate(self, *labels: str) -> None:
-        """Raise AssertionError unless a resolver accepts the answers of each server, whatever it has cached."""
-        cluster, origin = self.view.cluster, dns.name.from_text(self.view.domain)
-        self._remember_ds()
-        for server in cluster.ready_servers(self.view.group):
-            reply = cluster.query(server, self.view.domain, "DNSKEY")
-            keys = reply.get_rrset(reply.answer, origin, dns.rdataclass.IN, dns.rdatatype.DNSKEY)
-            if not self._in_cache("DS"):
-                continue  # Resolvers treat the zone as unsigned.
-            assert keys is not None, f"{server} has no DNSKEY set for {origin}"
-            self._remember("DNSKEY", keys)
-            for ds_set in self._in_cache("DS"):
-                trusted = [key for key in keys if dns.dnssec.make_ds(origin, key, "SHA256") in ds_set]
-                assert trusted, f"{server} has no key for the DS set {ds_set}"
-                self._validate_reply(server, reply, dns.rrset.from_rdata_list(origin, keys.ttl, trusted))
-            for label in (ANCHOR, "missing", *labels):
-                reply = cluster.query(server, f"{label}.{self.view.domain}", "A")
-                for cached_keys in self._in_cache("DNSKEY"):
-                    self._validate_reply(server, reply, cached_keys)
-
-    def _validate_reply(self, server: str, reply: dns.message.Message, keys: dns.rrset.RRset) -> None:
-        section = reply.answer or reply.authority
-        assert section, f"{server} sent an empty response to {reply.question}"
-        for rrset in (each for each in section if each.rdtype != dns.rdatatype.RRSIG):
-            signatures = reply.get_rrset(section, rrset.name, rrset.rdclass, dns.rdatatype.RRSIG, rrset.rdtype)
-            assert signatures is not None, f"{server} has no signature for {rrset}"
-            try:
-                dns.dnssec.validate(rrset, signatures, {keys.name: keys}, now=self.view.cluster.world.time())
-            except dns.exception.ValidationFailure as error:
-                raise AssertionError(f"{rrset} from {server} does not validate: {error}") from error
-
-    def _remember_ds(self) -> None:
-        parent = self.view.cluster.primary.zones[dns.name.from_text("test")]
-        with suppress(KeyError):
-            self._remember("DS", parent.find_rrset(f"{self.view.domain}.", "DS"))
-
-    def _remember(self, kind: str, rrset: dns.rrset.RRset) -> None:
-        self._cached[kind, frozenset(map(str, rrset))] = rrset, self.view.cluster.world.now + rrset.ttl
-
-    def _in_cache(self, kind: str) -> list[dns.rrset.RRset]:
-        now = self.view.cluster.world.now
-        return [rrset for (each, _), (rrset, expiry) in self._cached.items() if each == kind and expiry > now]
+    def _observe(self) -> None:
+        cluster = self._view.cluster
+        now = cluster.world.time()
+        for server in NAME_SERVERS:
+            self._caches.forget(server, now)
+        for server in cluster.ready_servers(self._view.group):
+            for name, rdtype in self._questions:
+                self._caches.see(server, cluster.query(server, name, rdtype), now)
+        self._problems += self._caches.problems(now)

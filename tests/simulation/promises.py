@@ -362,15 +362,19 @@ def later_parent_changes_nothing(trial: Trial) -> None:
 
 @promise(signed=True)
 def signed_zone_validates(trial: Trial) -> None:
-    """New records validate, and still do after their first signatures have expired."""
-    validator, world = Validator(trial.site.public), trial.cluster.world
+    """New records validate, also during a ZSK rollover and after their first signatures have expired."""
+    validator, world = Validator(trial.site.public, "www"), trial.cluster.world
     validator.wait_until_secure()
     trial.publish(trial.author, "www")
+    if trial.path.name == "recordset":  # A rollover does not depend on who wrote the records.
+        trial.cluster.cli.ok("dnssec", "rollover", trial.site.domain, "--key", "zsk", "-n", PLATFORM)
+        world.sleep(1.0)
+        validator.wait_until_secure()
     for _ in range(4):
-        validator.validate("www")
+        validator.validate()
         world.suspend(10 * 86400)
         world.sleep(faults.TAKEOVER_S)
-    validator.validate("www")
+    validator.validate()
 
 
 # The audit
@@ -414,6 +418,17 @@ def programmed_is_true(trial: Trial) -> None:
         cluster.world.sleep(10.0)
     trial.view.wait_for("www", change.value)
     cluster.world.poll_until(lambda: trial.monitors.programmed_checks > checks, "the record to be Programmed")
+
+
+@promise()
+def edit_leaves_no_gap(trial: Trial) -> None:
+    """While a record changes, every server has its old or its new value."""
+    old = trial.publish(trial.author, "www")
+    seen: Answers = set()
+    for listeners in (trial.cluster.listeners, trial.cluster.zone_listeners):
+        listeners.append(lambda *_: seen.update(trial.view.answers("www")))
+    new = trial.publish(trial.author, "www")
+    assert seen <= only(old.value) | only(new.value)
 
 
 @promise()

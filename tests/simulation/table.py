@@ -50,6 +50,8 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
         ("import", "rollback", "restore"),
         "They write ordinary RecordSets. tests/cli/test_record_edits.py runs commands on a disabled one.",
     ),
+    **_cells("edit_leaves_no_gap", "reverse", "The old and the new address have separate PTR records."),
+    **_cells("edit_leaves_no_gap", "external", "An operator changes the records, one at a time."),
     **_cells("programmed_is_true", "secondary", "A transferred record has no object that could report it."),
     **_cells("signed_zone_validates", "secondary", "The primary signs a secondary zone."),
     **_cells(
@@ -151,4 +153,4 @@ RecordSets with the permissions of their user.
 """
 
 EXPECTED_FAILURES: Final[dict[Cell, str]] = {}
-"""Known faults. Their tests must fail, and generated runs report them without failing."""
+"""Known faults. Their tests must fail. Those that generated runs find are in `generated/known.py`."""

@@ -43,6 +43,7 @@ class Checker:
         """The process of each name server, and the revision of each provider, at its last check."""
         self._contents: dict[str, dict[str, set[ProviderRecord]]] = {}
         self._caches: dict[Zone, ResolverCaches] = {}
+        self._questions: dict[Zone, set[tuple[str, str]]] = {}
         self._replies: dict[tuple[str, str, str], dns.message.Message] = {}
         self._referred_at: dict[Zone, dict[str, float | None]] = {}
         """When each server last referred clients to a child, or None if it still does."""
@@ -217,6 +218,8 @@ class Checker:
             if probe.kind != "delegation" or probe.final() != {DELEGATED} or str(probe) in self.muted:
                 continue
             child = probe.zones[0]
+            if "moving" in child.events:  # A server that has the parent and the new Zone answers from the latter.
+                continue
             child_server = self._servers_of(child.place)[0]
             wanted = self._name_servers_of(child_server, child)
             for server in self._servers_of(probe.place):
@@ -242,9 +245,10 @@ class Checker:
 
     def _fill_caches(self, server: str, zone: Zone, probes: list[Probe]) -> None:
         caches = self._caches.setdefault(zone, ResolverCaches(zone.domain))
-        questions = [(prefix + zone.domain, rdtype) for prefix, rdtype in _ALWAYS_ASKED]
-        questions += [(each.name, each.type) for each in probes if each.kind == "record"]
-        for name, rdtype in questions:
+        # A question stays when the model drops its probe, because its last answer would otherwise count as served.
+        questions = self._questions.setdefault(zone, {(prefix + zone.domain, kind) for prefix, kind in _ALWAYS_ASKED})
+        questions |= {(each.name, each.type) for each in probes if each.kind == "record"}
+        for name, rdtype in sorted(questions):
             reply = self._cluster.query(server, name, rdtype)
             if self._replies.get((server, name, rdtype)) is reply:
                 continue

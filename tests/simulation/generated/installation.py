@@ -215,6 +215,7 @@ class ZoneView(View):
         for each in self.cluster.list(RECORD_SETS):
             if self._is_declared_by(each, change):
                 record_set["metadata"]["name"] = each["metadata"]["name"]
+                record_set["spec"]["zoneRef"] = each["spec"]["zoneRef"]  # It is immutable, and has several forms.
         return record_set
 
     def _is_declared_by(self, record_set: Object, change: Change) -> bool:

@@ -79,6 +79,29 @@ def move_deletes_pointers(finding: Finding) -> bool:
 
 
 @_known(0)
+def move_serves_outdated_copy(finding: Finding) -> bool:
+    """A move goes back to the value that a tenant had when it made the copy of its RecordSet."""
+    record = finding.record
+    is_tenants = record is not None and record.writer == "manifest" and record.author != record.zone.namespace
+    is_outdated = finding.promise in ("name_has_old_or_new_value", "everything_converges") and not finding.is_missing
+    return is_tenants and is_outdated and _after(finding, "moving")
+
+
+@_known(0)
+def move_interrupts_including_view(finding: Finding) -> bool:
+    """A view loses the included records for a moment when the move of their Zone finishes."""
+    return finding.kind == "included" and finding.is_missing and _after(finding, "move finishing")
+
+
+@_known(0)
+def move_from_server_of_parent_never_ends(finding: Finding) -> bool:
+    """A child cannot leave the RFC 2136 server of its parent, because that answers from the child until it has left."""
+    is_stuck = finding.promise == "command_can_be_repeated" and finding.kind == "zone move"
+    parent = finding.zones[0].parent if is_stuck else None
+    return parent is not None and parent.place.provider == "rfc2136" and "stop delegating" in finding.message
+
+
+@_known(0)
 def refused_record_blocks_move(finding: Finding) -> bool:
     """A move cannot finish while a refused RecordSet has a finalizer of its own."""
     is_stuck = finding.promise == "command_can_be_repeated" and finding.kind == "zone move"

@@ -183,7 +183,9 @@ class Layer:
 
     def possible(self, oldest: int) -> set[Answer]:
         """Return what a server may answer that has already served the version with the index `oldest`."""
-        if any(each.target is False and not each.is_changing for each in self.switches):
+        is_unspecified = any(each.target is None for each in self.switches)
+        is_off = any(each.target is False and not each.is_changing for each in self.switches)
+        if is_off and not is_unspecified:
             return {ABSENT}
         if self._is_switching:
             return {ABSENT, *self._answers()}
@@ -204,10 +206,10 @@ class Layer:
     def final(self) -> set[Answer]:
         """Return the answers that are right once all changes have taken effect."""
         targets = [each.target for each in self.switches]
-        if False in targets:
-            return {ABSENT}
         if None in targets:
             return {ABSENT, *self._answers()}
+        if False in targets:
+            return {ABSENT}
         if not self.history.is_certain:
             return set(self._answers())
         return {self._answers()[-1]}

@@ -151,6 +151,7 @@ class Run:
                 result = self.cluster.cli.run(*arguments, stdin=stdin)
         except _KilledError:
             result = Result(KILLED, "", "killed")
+            self.world.sleep(0.1)  # Its last request is still on its way.
         if result.code == 0:
             self.commands |= {arguments[0], " ".join(arguments[:2])}
         else:

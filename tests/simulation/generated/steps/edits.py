@@ -16,7 +16,7 @@ from tests.simulation.generated.installation import BULK_RECORDS
 from tests.simulation.generated.model import ABSENT, Answer, Record, Zone
 from tests.simulation.generated.run import Interruption, Run, step
 from tests.simulation.paths import INTERNAL_INGRESS, PATHS, RECORD_SET, SOURCES, Path
-from tests.simulation.site import TTL, Change, Site
+from tests.simulation.site import PLATFORM, TTL, Change, Site
 from tests.simulation.web_servers import BACKUP, BLUE, CHECK, GREEN, start_web_server
 
 SOURCE_WRITERS: Final = {each.name: each for each in SOURCES} | {"internal-ingress": INTERNAL_INGRESS}
@@ -229,7 +229,7 @@ def import_record(run: Run, dice: Dice) -> None:
         "--name",
         zone.name,
         "--zone-class",
-        f"{class_ref['namespace']}/{class_ref['name']}",
+        f"{PLATFORM}/{class_ref['name']}",
         "-n",
         zone.namespace,
     ]

@@ -181,12 +181,17 @@ def _change_setting(run: Run, dice: Dice, zone: Zone, command: str, *arguments: 
 
 @step(1.5, "zone include")
 def switch_include(run: Run, dice: Dice) -> None:
-    views = [each for each in run.open_zones if each.included is not None]
+    # The included Zone's grants are the view's consent to a tenant's child.
+    views = [each for each in run.open_zones if each.included and not _has_tenants_child(run, each.included)]
     view = dice.pick("view", (each for each in views if all(map(_is_at_rest(run), run.model.views_of(each)))))
     assert view.included is not None
     is_wanted = not view.is_including.target
     view.is_including.turn(is_wanted)
     _change_setting(run, dice, view, "zone include", view.included.name if is_wanted else "none", "--force")
+
+
+def _has_tenants_child(run: Run, zone: Zone) -> bool:
+    return any(each.namespace != zone.namespace for each in run.model.children_of(zone))
 
 
 @step(1, "zone sources")

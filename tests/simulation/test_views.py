@@ -1,0 +1,84 @@
+"""Overrides in a view that includes another Zone."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from tests.simulation.cluster import Features, Object, run_cluster
+from tests.simulation.site import PLATFORM, Answers, Change, Site, create_namespaces, only
+
+pytestmark = pytest.mark.slow
+PROMPT_S = 5.0
+"""Much less than the time for which a deletion can wait for a copy."""
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    with run_cluster(Features()) as cluster:
+        create_namespaces(cluster)
+        created = Site(cluster, "example", internal=True)
+        created.create()
+        yield created
+        assert cluster.world.logged_errors() == ""
+
+
+def delete(site: Site, record_set: Object) -> None:
+    site.cluster.delete(record_set)
+
+
+def disable(site: Site, record_set: Object) -> None:
+    site.cluster.patch(record_set, {"spec": {"disabled": True}})
+
+
+@pytest.mark.parametrize("remove", [delete, disable])
+@pytest.mark.parametrize("is_cname", [False, True], ids=["address", "cname"])
+def test_included_record_returns_without_a_gap(
+    site: Site, remove: Callable[[Site, Object], None], is_cname: bool
+) -> None:
+    cluster, view = site.cluster, site.views[1]
+    public, target = site.change(PLATFORM, "www"), site.change(PLATFORM, "target")
+    override = view.record_set(
+        Change(PLATFORM, "www", f"target.{site.domain}", "CNAME") if is_cname else Change(PLATFORM, "www", target.value)
+    )
+    cluster.apply(site.public.record_set(public), view.record_set(target), override)
+    view.wait_for("www", target.value)
+    cluster.world.sleep(PROMPT_S)
+    seen: Answers = set()
+    cluster.zone_listeners.append(lambda *_: seen.update(view.answers("www")))
+
+    remove(site, override)
+    cluster.world.sleep(PROMPT_S)
+
+    assert view.answers("www") == only(public.value)
+    assert seen <= only(target.value) | only(public.value)
+
+
+def test_deletion_does_not_wait_while_another_override_hides_the_record(site: Site) -> None:
+    cluster, view = site.cluster, site.views[1]
+    own = site.change(PLATFORM, "www")
+    cluster.apply(view.record_set(own), view.record_set(site.change(PLATFORM, "www", "AAAA")))
+    cluster.apply(site.public.record_set(site.change(PLATFORM, "www")))
+    view.wait_for("www", own.value)
+    cluster.world.sleep(PROMPT_S)
+
+    cluster.delete(view.record_set(own))
+    cluster.world.sleep(PROMPT_S)
+
+    assert view.answers("www") == only()
+
+
+def test_deletion_ends_if_the_copy_never_comes(site: Site) -> None:
+    cluster, view = site.cluster, site.views[1]
+    own = site.change(PLATFORM, "www")
+    cluster.apply(view.record_set(own), site.public.record_set(site.change(PLATFORM, "www")))
+    view.wait_for("www", own.value)
+    # The view then takes the included Zone for another one, and stops copying.
+    cluster.patch(view.zone(), {"metadata": {"annotations": {"dns.appthrust.io/follows": "example/other/"}}})
+    cluster.world.sleep(PROMPT_S)
+
+    cluster.delete(view.record_set(own))
+    cluster.world.sleep(PROMPT_S)
+    assert view.answers("www") == only(own.value)
+    view.wait_for("www")
