@@ -11,7 +11,7 @@ import sys
 import tempfile
 import uuid
 from collections.abc import Callable, Generator, Iterator, Mapping
-from contextlib import AbstractContextManager, closing, nullcontext
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
@@ -21,11 +21,12 @@ import structlog
 from hypothesis import HealthCheck, settings
 
 from kube.event_loop import EventLoop
-from tests.effort import SEED, effort, vary_seed
-from tests.simulation.world import World, active_world, simulate
+from tests.effort import SEED, effort
+from tests.isolation import has_real_control_plane, isolated, shares_installation
+from tests.simulation.world import active_world
 
 if TYPE_CHECKING:
-    from tests.product.run import Products
+    from tests.product.run import Products, SharedProducts
 
 # A busy machine must not fail a property test. Only runs with a seed draw new examples, so CI is reproducible.
 settings.register_profile(
@@ -43,9 +44,7 @@ os.environ["DNS_API_RESOLV_CONF"] = os.devnull
 
 MEMORY_FILE_SYSTEM = "/dev/shm"
 MIN_FREE_BYTES = 4 * 2**30
-
-_world = World(vary_seed(0))
-"""The simulator of the tests that share installations."""
+REPORTED_LOG_ENTRIES = 50
 
 
 @pytest.hookimpl(tryfirst=True)  # Hypothesis reads its option in the same hook.
@@ -56,7 +55,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_report_header() -> list[str]:
-    return [] if SEED is None else [f"To repeat these examples, set DNS_API_SEED={SEED}"]
+    return [] if SEED is None else [f"To repeat this run, set DNS_API_SEED={SEED}"]
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
@@ -84,33 +83,55 @@ def _new_event_loop() -> asyncio.AbstractEventLoop:
     return EventLoop() if world is None else world.new_event_loop()
 
 
-def _environment_of(item: pytest.Item) -> AbstractContextManager[object]:
-    if item.get_closest_marker("real_process") or os.environ.get("DNS_API_KUBE_PROGRAMS"):
-        return nullcontext()
-    fixtures = getattr(item, "fixturenames", ())
-    if "products" in fixtures:
-        return _world.activated()
-    return simulate(vary_seed(0)) if "virtual_time" in fixtures else nullcontext()
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, object, object]:
+    """Run a test in its simulated world, together with the setup and teardown of its fixtures."""
+    with isolated(item, nextitem):
+        return (yield)
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Run a test in the simulator if it asks for that, together with the setup and teardown of its fixtures."""
-    with _environment_of(item):
-        return (yield)
+def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Show the end of the simulated log next to a failure, because the world keeps it out of the captured output."""
+    report = yield
+    world = active_world()
+    if report.failed and world is not None:
+        lines = [str(entry) for entry in world.log[-REPORTED_LOG_ENTRIES:]]
+        report.sections.append(("Simulated log", "\n".join(lines)))
+    return report
+
+
+@pytest.hookimpl(tryfirst=True)  # xdist reads the groups in the same hook.
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """With `--dist loadgroup`, keep the tests that share an installation on one worker."""
+    if not config.getoption("loadgroup", default=False):
+        return
+    for item in items:
+        if shares_installation(item):
+            module_path = item.nodeid.partition("::")[0]
+            item.add_marker(pytest.mark.xdist_group(module_path))
 
 
 @pytest.fixture
 def virtual_time() -> None:
-    """Run the test in a simulated world of its own, unless it has the `real_process` marker."""
+    """Run a test in the simulator even if it is synchronous, or if its module has the `real_process` marker."""
 
 
-@pytest.fixture(scope="session")
-def products(tmp_path_factory: pytest.TempPathFactory, state_home: Path) -> Iterator[Products]:
-    """Start installations of the product. They are simulated, unless the test has the `real_process` marker."""
+@pytest.fixture
+def products(tmp_path_factory: pytest.TempPathFactory) -> Products:
+    """Start installations for one test. They are simulated, unless the test has the `real_process` marker."""
     from tests.product.run import Products  # Imports the whole product, which most tests do not need.
 
-    with closing(Products(tmp_path_factory, state_home)) as found:
+    return Products(tmp_path_factory)
+
+
+# A real control plane takes too long to start for each module.
+@pytest.fixture(scope="session" if has_real_control_plane() else "module")
+def shared_products(tmp_path_factory: pytest.TempPathFactory, state_home: Path) -> Iterator[SharedProducts]:
+    """Start installations that the tests of a module share. Those tests also share one simulated world."""
+    from tests.product.run import SharedProducts  # Imports the whole product, which most tests do not need.
+
+    with closing(SharedProducts(tmp_path_factory, state_home)) as found:
         yield found
 
 

@@ -1,4 +1,4 @@
-"""Fixtures that share one `dns-api up` and give each test its own namespace and domain."""
+"""Fixtures that share one `dns-api up` per module and give each test its own namespace and domain."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.cli.api import ApiClient
 from tests.cli.command import Cli
 from tests.cli.manifest import to_yaml, zone, zone_class
 from tests.product.product import Up
-from tests.product.run import Products
+from tests.product.run import SharedProducts
 
 
 @pytest.fixture(scope="session")
@@ -21,8 +21,8 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def up(products: Products) -> Up:
-    return products.shared("cli")
+def up(shared_products: SharedProducts) -> Up:
+    return shared_products.get("cli")
 
 
 @pytest.fixture

@@ -54,6 +54,7 @@ def port_without_tcp() -> Iterator[socket.socket]:
         yield udp
 
 
+@pytest.mark.real_process
 async def test_server_check_fails_when_tcp_is_blocked(api: FakeApi) -> None:
     condition = {"type": "Programmed", "status": "True", "reason": "Programmed", "observedGeneration": 1}
     api.put(

@@ -321,6 +321,7 @@ def test_plan_fails_when_the_api_server_is_unreachable(home: Path, tmp_path: Pat
 
 
 @pytest.mark.slow
+@pytest.mark.real_process
 async def test_plan_makes_no_writes(home: Path, tmp_path: Path) -> None:
     """Use a dedicated API server so that no controller writes are counted."""
     manifests = [zone_class(), zone("example.test"), record_set("www"), record_set("bad", ttl=0)]

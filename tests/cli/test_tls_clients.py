@@ -30,6 +30,8 @@ from kube.transport import ClientConfig
 from tests.cli.command import Cli
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 
 def write_kubeconfig(address: str, ca: Path) -> Path:
     cluster = {"server": f"https://{address}", "certificate-authority-data": base64.b64encode(ca.read_bytes()).decode()}

@@ -309,6 +309,7 @@ def test_skipped_soa_and_records_pass_on_their_origin_and_ttl(tmp_path: Path, li
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.real_process
 async def test_signed_transfer_matches_the_zone_file(tmp_path: Path, kind: str) -> None:
     text = ZONE_TEXT + "".join(f"t{each} TXT {f'{each:0255} ' * 8}\n" for each in range(40))  # Spans several messages.
     (keys := tmp_path / "keys").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET} {ALGORITHM}:unknown:{SECRET}")
@@ -325,6 +326,7 @@ async def test_signed_transfer_matches_the_zone_file(tmp_path: Path, kind: str) 
             assert "rejected the transfer" in result.stderr
 
 
+@pytest.mark.real_process
 async def test_unreadable_record_in_a_transfer_is_skipped(tmp_path: Path) -> None:
     (keys := tmp_path / "keys").write_text(f"{ALGORITHM}:{KEY_NAME}:{SECRET}")
     async with run_primary("knot", tmp_path, f"{ZONE_TEXT}x MINFO a b\n") as primary:  # dnspython cannot decompress it.

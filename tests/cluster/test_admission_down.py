@@ -19,7 +19,7 @@ from tests.product.claim import Claim, claim
 from tests.product.harness import Harness
 from tools.ports import free_port
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 COUNT = 60
 MANAGER_ARGS = (

@@ -24,6 +24,8 @@ from tests.standalone.kubectl.command import Command
 from tools.chart import BIN, NAMESPACE, render
 from tools.ports import free_port
 
+pytestmark = pytest.mark.real_process
+
 GROUPS = tuple(
     f"console.groups[{index}].{setting}"
     for index, role in enumerate(("view", "edit"))

@@ -26,6 +26,8 @@ from tests.standalone.kubectl.command import Command
 from tools.chart import BIN
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.real_process
+
 ROLES = {"owner": ("web", "admin"), "viewer": ("web", "view"), "tenant": ("shop", "edit"), "guest": ("shop", "view")}
 Users = dict[str, Cli]
 

@@ -202,6 +202,7 @@ def plugin(tmp_path: Path, body: str) -> dict[str, Any]:
     }
 
 
+@pytest.mark.real_process
 async def test_plugin_token_is_refreshed_after_401(api: FakeApi, tmp_path: Path) -> None:
     body = f"""
 import json, pathlib
@@ -227,6 +228,7 @@ print(json.dumps({{"apiVersion": "client.authentication.k8s.io/v1", "kind": "Exe
 
 
 @pytest.mark.parametrize("body", ["import sys; sys.exit('no session')", "print('{}')", "print('nonsense')"])
+@pytest.mark.real_process
 async def test_failing_plugin_does_not_fall_back_to_anonymous(api: FakeApi, tmp_path: Path, body: str) -> None:
     file = kubeconfig(tmp_path / "config", api.url, plugin(tmp_path, body))
     with pytest.raises(ConfigError, match="credential plugin"):
@@ -309,6 +311,7 @@ def data(path: Path) -> str:
     return base64.b64encode(path.read_bytes()).decode()
 
 
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_certificates_load_from_files_and_inline_data(tls_url: str, tls: Tls, tmp_path: Path) -> None:
     by_file = kubeconfig(
         tmp_path / "files",
@@ -327,6 +330,7 @@ async def test_certificates_load_from_files_and_inline_data(tls_url: str, tls: T
             assert (await client.list(THINGS)).items == []
 
 
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_untrusted_ca_is_rejected(tls_url: str, tls: Tls, tmp_path: Path) -> None:
     user = {"client-certificate": str(tls.cert), "client-key": str(tls.key)}
     async with connect(kubeconfig(tmp_path / "config", tls_url, user)) as client:
@@ -334,6 +338,7 @@ async def test_untrusted_ca_is_rejected(tls_url: str, tls: Tls, tmp_path: Path) 
             await client.list(THINGS)
 
 
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_wrong_server_name_is_rejected(tls_url: str, tls: Tls, tmp_path: Path) -> None:
     user = {"client-certificate": str(tls.cert), "client-key": str(tls.key)}
     cluster: dict[str, Any] = {"certificate-authority": str(tls.ca), "tls-server-name": "other.example"}
@@ -373,6 +378,7 @@ async def test_in_cluster_config_requires_the_service_account_token(
             pass
 
 
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_rotated_service_account_token_is_reloaded_after_401(
     tls: Tls, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -14,6 +14,7 @@ from kube.objects import ObjectKey
 from kube.transport import ClientConfig
 from kube.workqueue import WorkQueue
 from tests.kube.test_informer import THINGS, thing
+from tests.simulation.world import STEP_S
 
 
 class Cpu:
@@ -69,11 +70,12 @@ async def test_only_the_group_of_an_expensive_turn_rests(cpu: Cpu) -> None:
             cpu.used_s += cost_s
             return loop.time() - before
 
-    assert await wait_s("costly", 0.5) == 0
-    assert await wait_s("cheap", 0.01) == 0
-    assert await wait_s("cheap", 0.01) == 0
-    assert await wait_s("costly", 60) == pytest.approx(0.5)
-    assert await wait_s("costly", 0) == pytest.approx(fairness.MAX_REST_S)
+    iterations_s = 5 * STEP_S  # Iterations of the simulated event loop take time, even if nothing waits.
+    assert await wait_s("costly", 0.5) < iterations_s
+    assert await wait_s("cheap", 0.01) < iterations_s
+    assert await wait_s("cheap", 0.01) < iterations_s
+    assert await wait_s("costly", 60) == pytest.approx(0.5, abs=iterations_s)
+    assert await wait_s("costly", 0) == pytest.approx(fairness.MAX_REST_S, abs=iterations_s)
 
 
 async def test_backlog_of_one_namespace_does_not_delay_another() -> None:

@@ -18,6 +18,8 @@ from kube.http_server import HttpLimits, HttpListener
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
+
 LIMITS = HttpLimits(connections=16, buffered_bytes=1_000_000, shutdown_s=30)
 HEAD = b"POST / HTTP/1.1\r\nHost: x\r\n"
 WATCH = b"GET /watch HTTP/1.1\r\nHost: x\r\n\r\n"

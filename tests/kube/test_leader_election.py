@@ -2,19 +2,20 @@ from __future__ import annotations
 
 import asyncio
 import re
-import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import pytest
 from aiohttp import web
 from structlog.testing import capture_logs
 
+from kube import system
 from kube.client import Client
 from kube.leader_election import LeaderElector
 from kube.objects import ResourceRef
+from kube.timestamp import utc_now
 from tests.kube.fake_api import FakeApi, Request, error_response
 from tests.kube.virtual_loop import eventually
 
@@ -151,7 +152,7 @@ async def test_failed_renewal_is_retried_before_the_deadline(api: FakeApi, start
 async def test_lease_timestamps_are_utc_micro_time(api: FakeApi, start_candidate: CandidateFactory) -> None:
     a = start_candidate("a")
     await eventually(lambda: a.active)
-    before = datetime.now(UTC)
+    before = utc_now()
     for name in ("acquireTime", "renewTime"):
         text = spec(api)[name]
         assert MICRO_TIME.fullmatch(text)
@@ -395,7 +396,7 @@ async def test_write_is_fenced_after_a_stall_past_the_deadline(
 
 def simulate_stall(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
     """Advance the boot clock but not the event loop clock, as a system suspend would."""
-    monkeypatch.setattr("kube.system.boot_time", lambda: time.monotonic() + seconds)
+    monkeypatch.setattr("kube.system.boot_time", lambda: system.monotonic() + seconds)
 
 
 async def write(client: Client, name: str) -> None:

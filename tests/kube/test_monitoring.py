@@ -57,6 +57,7 @@ def clients(server: MonitoringServer) -> Iterator[Clients]:
         yield Clients(stack, server.port)
 
 
+@pytest.mark.real_process
 async def test_connection_flood_evicts_only_the_flooding_client(clients: Clients) -> None:
     monitor = await clients.connect("127.0.0.2")
     assert b" 200 " in await send(monitor)
@@ -68,6 +69,7 @@ async def test_connection_flood_evicts_only_the_flooding_client(clients: Clients
     assert all(b" 200 " in reply for reply in replies[MAX_CONNECTIONS + 2 :])
 
 
+@pytest.mark.real_process
 async def test_malformed_requests_are_rejected_without_logging(
     clients: Clients, caplog: pytest.LogCaptureFixture
 ) -> None:

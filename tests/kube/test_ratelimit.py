@@ -17,7 +17,7 @@ from kube.ratelimit import (
     WaitTooLongError,
     map_concurrently,
 )
-from tests.kube.virtual_loop import VirtualTimeLoop
+from tests.simulation.world import STEP_S, active_world
 
 
 def test_bucket_allows_a_burst_then_limits_the_rate() -> None:
@@ -71,9 +71,9 @@ async def test_pause_delays_waiting_requests_and_keeps_them_spaced(retry_after_s
 
 
 async def test_rate_holds_after_an_event_loop_stall() -> None:
-    loop = asyncio.get_running_loop()
-    assert isinstance(loop, VirtualTimeLoop)
-    loop.call_later(0.4, loop._jump, 0.9)
+    world = active_world()
+    assert world is not None
+    asyncio.get_running_loop().call_later(0.4, world.suspend, 0.9)
     times = await send_times(RateLimiter(RateLimitPolicy(20.0), now), 40)
     assert max(sum(start <= each < start + 0.99 for each in times) for start in times) == 20
 
@@ -84,14 +84,14 @@ async def test_exceeding_max_wait_raises_without_consuming_a_token() -> None:
     for _ in range(2):
         with pytest.raises(WaitTooLongError) as raised:
             await limiter.acquire()
-        assert raised.value.wait_s == pytest.approx(1.0)
+        assert raised.value.wait_s == pytest.approx(1.0, abs=3 * STEP_S)
 
 
 async def test_keys_are_limited_independently() -> None:
     limiters, start = KeyedRateLimiter(RateLimitPolicy(1.0), now), now()
     for key in "abca":
         await limiters.acquire(key)
-    assert now() - start == pytest.approx(1.0)
+    assert now() - start == pytest.approx(1.0, abs=3 * STEP_S)
 
 
 async def test_only_idle_unreferenced_limiters_are_evicted() -> None:

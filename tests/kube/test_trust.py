@@ -16,6 +16,8 @@ from kube.credentials import _require_plugin_result, _take_inline_ca
 from kube.errors import ConfigError
 from kube.http_server import origin_error
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 
 def write(folder: Path, cluster: dict[str, str] | None = None, user: dict[str, str] | None = None) -> Path:
     document = {

@@ -254,6 +254,7 @@ def test_invalid_owner_id_is_rejected(path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.real_process
 async def test_commands_work_over_dns_update(tmp_path: Path) -> None:
     keys = tmp_path / "keys"
     keys.write_text(KEY_LINE)

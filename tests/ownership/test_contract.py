@@ -22,6 +22,7 @@ class TestMasterFile(BackendContract):
         return open_zone_file(path)
 
 
+@pytest.mark.real_process
 class TestDnsUpdate(BackendContract):
     @pytest.fixture(params=KINDS)
     async def backend(self, request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Backend]:

@@ -75,6 +75,7 @@ def test_unversioned_entry_affects_only_its_name() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.real_process
 async def test_commands_transfer_part_of_an_owner_and_keep_unversioned_entries(tmp_path: Path) -> None:
     path = tmp_path / "zone"
     path.write_text(ZONE_TEXT)
@@ -100,6 +101,7 @@ async def test_commands_transfer_part_of_an_owner_and_keep_unversioned_entries(t
 
 
 @pytest.mark.slow
+@pytest.mark.real_process
 async def test_restore_keeps_the_snapshot_until_the_catalog_is_verified(tmp_path: Path) -> None:
     existing = [f"h{number}.{ZONE}" for number in range(99)]
     entries = [

@@ -27,6 +27,8 @@ from tests.server.transfer.daemon import ALGORITHM, KEY_NAME
 from tools.ports import free_port
 from zonemodel.name import Fqdn
 
+pytestmark = pytest.mark.real_process  # Runs BIND and Knot.
+
 PROD, TEST = OwnerID("prod"), OwnerID("test")
 
 

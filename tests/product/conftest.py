@@ -1,4 +1,4 @@
-"""A shared installation, with a separate namespace and domain for each test."""
+"""An installation for each module, with a separate namespace and domain for each test."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from controllers.api.group import NAMESPACES
 from kube import system
 from kube.client import Client
 from kube.config import connect
+from tests.product.api_requests import ApiRequests
 from tests.product.harness import Harness
 from tests.product.product import Up
-from tests.product.run import Products
+from tests.product.run import Products, SharedProducts
 from tests.standalone.kubectl.command import Command
 
 
 @pytest.fixture
-def product(products: Products) -> Up:
-    return products.shared("product")
+def product(shared_products: SharedProducts) -> Up:
+    return shared_products.get("product")
 
 
 @pytest.fixture
@@ -29,6 +30,14 @@ def own_product(products: Products) -> Iterator[Up]:
     """Run a dedicated instance that the test may kill."""
     with products.run() as product:
         yield product
+
+
+@pytest.fixture
+def api_requests() -> Iterator[ApiRequests]:
+    """The requests to simulated installations. Use `own_product`, unless other tests' work may be counted too."""
+    requests = ApiRequests()
+    with requests.recording():
+        yield requests
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """Run the product in the simulator, as a process, or as the chart on a real control plane.
 
-tests/conftest.py activates the simulator. DNS_API_KUBE_PROGRAMS selects the control plane.
+tests/isolation.py activates the simulator. DNS_API_KUBE_PROGRAMS selects the control plane.
 """
 
 from __future__ import annotations
@@ -55,13 +55,10 @@ def run_product(
 
 
 class Products:
-    """The installations of a test session. Each fails its teardown if it has logged an error."""
+    """Starts installations. Each fails its teardown if it has logged an error."""
 
-    def __init__(self, folders: pytest.TempPathFactory, state_home: Path) -> None:
+    def __init__(self, folders: pytest.TempPathFactory) -> None:
         self._folders = folders
-        self._state_home = state_home
-        self._shared: dict[tuple[str, World | None], Up] = {}
-        self._stack = ExitStack()
 
     @contextmanager
     def run(self, *options: str, before: Before | None = None, chart_values: Sequence[str] = ()) -> Iterator[Up]:
@@ -71,13 +68,23 @@ class Products:
             yield product
         assert product.logged_errors() == ""
 
-    def shared(self, name: str, *options: str) -> Up:
-        """Return the installation of that name, which runs from its first use to the end of the session."""
+
+class SharedProducts(Products):
+    """The installations that several tests use. Simulated and real tests never get the same one."""
+
+    def __init__(self, folders: pytest.TempPathFactory, state_home: Path) -> None:
+        super().__init__(folders)
+        self._state_home = state_home
+        self._shared: dict[tuple[str, World | None], Up] = {}
+        self._stack = ExitStack()
+
+    def get(self, name: str, *options: str, before: Before | None = None) -> Up:
+        """Return the installation of that name, which runs from its first use until `close`."""
         key = name, active_world()
         if key not in self._shared:
             # The test that happens to start it must not discover it.
             with patch.dict(os.environ, XDG_STATE_HOME=str(self._state_home)):
-                self._shared[key] = self._stack.enter_context(self.run(*options))
+                self._shared[key] = self._stack.enter_context(self.run(*options, before=before))
         return self._shared[key]
 
     def close(self) -> None:

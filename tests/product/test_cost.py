@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 
@@ -15,11 +15,9 @@ from controllers.api.group import CORE_FINALIZER, LEASES, RECORD_SETS
 from controllers.runtime.controller import Controller
 from controllers.runtime.recorder import EVENTS
 from kube import system
-from kube.objects import ObjectKey
-from standalone.apiserver.request import ApiRequest, RequestTarget
-from standalone.apiserver.router import Router
 from tests.cli.command import Cli
 from tests.cost import CallCounter
+from tests.product.api_requests import ApiRequests, Request
 from tests.product.claim import claim
 from tests.product.harness import Harness
 from tests.product.product import Up
@@ -35,23 +33,21 @@ EVENT_REFILL_S = 100
 """After this time, each load can record the same number of routine Events."""
 
 
-class Request(NamedTuple):
-    method: str
-    resource: str
-
-
 @dataclass(slots=True)
 class Work:
-    """The requests for objects other than Leases, which are renewed continually, and the reconciles by controller."""
+    """The requests, and the reconciles by controller."""
 
-    requests: Counter[Request] = field(default_factory=Counter)
+    requests: ApiRequests
     reconciles: Counter[str] = field(default_factory=Counter)
-    namespace: str | None = None
-    """Limits `reconciles` to one namespace."""
+
+    @property
+    def counted_requests(self) -> list[Request]:
+        """The requests for objects other than those that are renewed continually."""
+        return [each for each in self.requests.received if each.resource not in (LEASES.plural, "endpointslices")]
 
     @property
     def writes(self) -> int:
-        return sum(count for request, count in self.requests.items() if request.method != "GET")
+        return sum(each.is_write for each in self.counted_requests)
 
     def clear(self) -> None:
         self.requests.clear()
@@ -65,23 +61,14 @@ def product(own_product: Up) -> Up:
 
 
 @pytest.fixture
-def work(monkeypatch: pytest.MonkeyPatch) -> Work:
-    counted = Work()
-    serve, reconcile = Router._serve, Controller._reconcile_once
-
-    async def count_request(router: Router, request: ApiRequest, target: RequestTarget | None, *rest: Any) -> object:
-        if target is not None and target.resource.plural not in (LEASES.plural, "endpointslices"):
-            resource = f"{target.resource.plural}/{target.subresource}".rstrip("/")
-            counted.requests[Request(request.method, resource)] += 1
-        return await serve(router, request, target, *rest)
+def work(api_requests: ApiRequests, monkeypatch: pytest.MonkeyPatch) -> Work:
+    counted = Work(api_requests)
+    reconcile = Controller._reconcile_once
 
     async def count_reconcile(controller: Controller[Any], key: Hashable) -> None:
-        # The shared installations of other tests run in the same simulator, and have periodic work.
-        if not isinstance(key, ObjectKey) or counted.namespace in (None, key.namespace):
-            counted.reconciles[controller.name] += 1
+        counted.reconciles[controller.name] += 1
         await reconcile(controller, key)
 
-    monkeypatch.setattr(Router, "_serve", count_request)
     monkeypatch.setattr(Controller, "_reconcile_once", count_reconcile)
     return counted
 
@@ -101,7 +88,7 @@ def test_requests_per_imported_record_set(product: Up, work: Work, tmp_path: Pat
         work.clear()
         cli.ok("zone", "import", write_zone_file(tmp_path, size), "--apply", "--with-zone-class")
         system.run(asyncio.sleep(SETTLED_S))
-        return work.requests.total()
+        return len(work.counted_requests)
 
     small, large = count_requests(SMALL), count_requests(LARGE)
     assert (large - small) / (LARGE - SMALL) <= 2.4
@@ -114,27 +101,18 @@ def test_applying_the_manifests_of_an_import_keeps_their_finalizer(product: Up, 
     work.clear()
     cli.ok("apply", "-f", saved)
     system.run(asyncio.sleep(SETTLED_S))
-    assert work.requests[Request("PATCH", "recordsets")] == 1  # The core controller has nothing to add again.
+    assert work.requests.count("PATCH", "recordsets") == 1  # The core controller has nothing to add again.
     assert cli.object("recordsets")["items"][0]["metadata"]["finalizers"] == [CORE_FINALIZER]
 
 
-async def test_slow_name_server_causes_no_warnings_about_record_sets(
-    harness: Harness, work: Work, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_slow_name_server_causes_no_warnings_about_record_sets(harness: Harness, work: Work) -> None:
     await harness.set_up()
-    serve = Router._serve
-
-    async def delay_reports(router: Router, request: ApiRequest, target: RequestTarget | None, *rest: Any) -> object:
-        if target is not None and (target.resource.plural, target.subresource) == ("hostedzones", "status"):
-            await asyncio.sleep(delay_s)
-        return await serve(router, request, target, *rest)
-
-    monkeypatch.setattr(Router, "_serve", delay_reports)
     for delay_s, status_writes in ((0.6, 1), (3, 2)):
+        work.requests.delay(lambda request: request.resource == "hostedzones/status", delay_s)
         work.clear()
         await harness.publish(claim(f"host-{status_writes}", "A", "192.0.2.1"))
         await asyncio.sleep(SETTLED_S)
-        assert work.requests[Request("PATCH", "recordsets/status")] == status_writes, delay_s
+        assert work.requests.count("PATCH", "recordsets/status") == status_writes, delay_s
     events = (await harness.client.list(EVENTS, namespace=harness.namespace)).items
     assert {each["type"] for each in events if each["involvedObject"]["kind"] == "RecordSet"} == {"Normal"}
 
@@ -157,7 +135,6 @@ async def test_writes_per_record_set_in_a_bulk_load(harness: Harness, work: Work
 
 
 async def test_cost_of_a_dynamic_update(harness: Harness, work: Work) -> None:
-    work.namespace = harness.namespace
     await harness.set_up()
     updater = await create_key(harness)
     assert await updater.send("add first 60 A 192.0.2.1") == "NOERROR"

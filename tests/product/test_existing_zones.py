@@ -30,6 +30,8 @@ from tests.product.claim import manifest
 from tests.product.product import Product
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.real_process
+
 Object = dict[str, Any]
 REGISTRY = '"heritage=external-dns,external-dns/owner=prod,external-dns/resource=service/default/www"'
 

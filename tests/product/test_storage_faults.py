@@ -23,6 +23,8 @@ from tests.product.product import ENTRY, READY, START_S, LineReader, Product
 from tests.product.small_disk import mount_small_disk
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.real_process
+
 WWW = claim("www", "A", "192.0.2.1")
 LATER = claim("later", "A", "192.0.2.2")
 

@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
+import asyncio
 import signal
 import socket
 import threading
 import time
-import urllib.error
-import urllib.request
 from pathlib import Path
 
+import aiohttp
+import dns.asyncquery
 import dns.message
 import pytest
 
+from kube import system
+from server.app import NameServer
 from server.config import Limits
-from tests.server.async_server import ANY_PORT
+from tests.server.async_server import ANY_PORT, query_server
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.edns import KEEPALIVE, reply_options, with_options
 from tests.server.process import run_server_process
 from tests.server.threaded_server import ZONES, config, run_in_thread
+from tools.polling import wait_until
 
 WINDOW = 32
 
@@ -134,26 +138,27 @@ def test_busy_client_does_not_block_shutdown() -> None:
     assert time.monotonic() - started_s < 10
 
 
-def test_server_answers_while_not_ready_during_linger() -> None:
+async def test_server_answers_while_not_ready_during_linger() -> None:
     """Load balancers keep sending queries until their next readiness check."""
-    with run_in_thread(config(http=(ANY_PORT,), limits=Limits(linger_s=1.0))) as server:
-        assert readyz_status(server.server.http_port) == 200
-        server.loop.call_soon_threadsafe(server.stop_requested.set)
-        started_s = time.monotonic()
-        server.wait_until(lambda: server.server.is_draining, "the drain")
-        assert readyz_status(server.server.http_port) == 503
-        assert server.target.query("short.ent.test.", "A").answer
-        reply = server.target.send(with_options((KEEPALIVE, b"")), tcp=True)
-        assert reply_options(reply)[KEEPALIVE] == b"\x00\x00"
-    assert time.monotonic() - started_s >= 1.0
+    server = NameServer(config(http=(ANY_PORT,), limits=Limits(linger_s=1.0)))
+    await server.start()
+    port = server.ports[0]
+    assert await readyz_status(server.http_port) == 200
+
+    started_s = system.monotonic()
+    stopping = asyncio.create_task(server.stop())
+    await wait_until(lambda: server.is_draining, "the drain")
+    assert await readyz_status(server.http_port) == 503
+    assert (await query_server(server, "short.ent.test.")).answer
+    reply = await dns.asyncquery.tcp(with_options((KEEPALIVE, b"")), "127.0.0.1", port=port)
+    assert reply_options(reply)[KEEPALIVE] == b"\x00\x00"
+
+    await stopping
+    assert system.monotonic() - started_s >= 1.0
     with pytest.raises(ConnectionRefusedError):
-        server.target.query("short.ent.test.", "A", tcp=True)
+        await asyncio.open_connection("127.0.0.1", port)
 
 
-def readyz_status(port: int | None) -> int:
-    try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz") as response:
-            return int(response.status)
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code
+async def readyz_status(port: int | None) -> int:
+    async with aiohttp.ClientSession() as session, session.get(f"http://127.0.0.1:{port}/readyz") as response:
+        return response.status

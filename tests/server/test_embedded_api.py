@@ -21,6 +21,8 @@ from tests.server.process import ROOT
 from tests.standalone.insecure import InsecureApiServer
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 NAMESPACES = ResourceRef("", "v1", "namespaces", "Namespace", namespaced=False)
 DEFINITIONS = ResourceRef(
     "apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", namespaced=False

@@ -25,6 +25,8 @@ from tools.polling import wait_until
 from zonemodel.hosted_zone import NameServer
 from zonemodel.name import to_wire
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 
 @pytest.fixture
 async def api() -> AsyncIterator[FakeHostedApi]:

@@ -28,6 +28,8 @@ from tools.polling import wait_until
 from tools.ports import free_port
 from zonemodel.hosted_zone import GROUP_PREAMBLE
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 KEY = dns.tsig.Key("key.default", bytes(32))
 FORGED = dns.tsig.Key("forged.default", bytes(32))
 

@@ -17,6 +17,7 @@ import dns.message
 import dns.rcode
 import pytest
 
+from kube import system
 from server.answer.query import Query
 from server.answer.responder import DECLINED, Declined
 from server.config import Address, Limits
@@ -26,11 +27,13 @@ from server.observe.counters import Counters
 from server.plane.python import PythonPlane
 from server.protocol.wire import DeferredReply, Reply, StreamedReply, Transport
 from server.sources.files import read_zone
-from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S
+from tests.server.async_server import ANY_PORT, WAIT_TIMEOUT_S, run_server
 from tests.server.client import DnsClient, framed, read_framed
 from tests.server.threaded_server import ALL_ZONES, ThreadedServer, config, run_in_thread
 from tools.polling import wait_until
 from zonemodel import rdtype
+
+pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
 
 BATCH_SIZE = 500
 
@@ -146,29 +149,33 @@ def test_slow_sender_does_not_block_other_clients(target: DnsClient) -> None:
         assert ids(client, 5) == list(range(5))
 
 
-def test_partial_message_does_not_reset_idle_timeout() -> None:
-    with run_in_thread(config(limits=Limits(tcp_idle_s=0.5))) as server, server.target.connect() as client:
-        client.settimeout(0.05)
-        started_s = time.monotonic()
-        with contextlib.suppress(ConnectionResetError, BrokenPipeError):
-            for octet in framed(query() + bytes(1000)):
-                client.sendall(bytes((octet,)))
-                with contextlib.suppress(TimeoutError):
-                    if client.recv(1) == b"":
-                        break
-            else:
-                pytest.fail("The server kept the connection open for the whole message.")
-        assert time.monotonic() - started_s > 0.3
-        server.wait_until(lambda: server.server.counters.tcp_open == 0, "the connection to close")
+@pytest.mark.usefixtures("virtual_time")
+async def test_partial_message_does_not_reset_idle_timeout() -> None:
+    async with run_server(config(limits=Limits(tcp_idle_s=0.5))) as server:
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.ports[0])
+        started_s = system.monotonic()
+        for octet in framed(query() + bytes(1000)):
+            writer.write(bytes((octet,)))
+            await asyncio.sleep(0.05)
+            if reader.at_eof():
+                break
+        else:
+            pytest.fail("The server kept the connection open for the whole message.")
+        assert system.monotonic() - started_s > 0.3
+        await wait_until(lambda: server.counters.tcp_open == 0, "the connection to close")
+        writer.close()
 
 
-def test_queries_reset_idle_timeout() -> None:
-    with run_in_thread(config(limits=Limits(tcp_idle_s=0.4))) as server, server.target.connect() as client:
-        started_s = time.monotonic()
-        while time.monotonic() - started_s < 1:
-            client.sendall(framed(query()))
-            ids(client, 1)
-        assert closed(client)
+@pytest.mark.usefixtures("virtual_time")
+async def test_queries_reset_idle_timeout() -> None:
+    async with run_server(config(limits=Limits(tcp_idle_s=0.4))) as server:
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.ports[0])
+        for _ in range(10):
+            writer.write(framed(query()))
+            assert await read_id(reader) == 1
+            await asyncio.sleep(0.1)
+        assert await asyncio.wait_for(reader.read(), WAIT_TIMEOUT_S) == b""
+        writer.close()
 
 
 @pytest.mark.slow
@@ -212,7 +219,7 @@ def test_per_client_connection_limit_does_not_affect_other_clients() -> None:
             server.wait_until(lambda: server.server.counters.tcp_open == 3, "three connections")
             with server.target.connect() as fourth:
                 assert closed(fourth)
-            other = socket.create_connection(("127.0.0.1", server.target.port), 5, ("127.0.0.2", 0))
+            other = socket.create_connection(("127.0.0.1", server.target.port), WAIT_TIMEOUT_S, ("127.0.0.2", 0))
             with other:
                 other.sendall(framed(query()))
                 assert ids(other, 1) == [1]
@@ -394,6 +401,7 @@ async def test_half_closed_connection_receives_full_transfer() -> None:
         writer.close()
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_connection_waiting_for_transfer_does_not_time_out() -> None:
     delegate = StreamingDelegate()
     async with run_listeners(delegate, idle_s=0.1) as port:
@@ -401,8 +409,9 @@ async def test_connection_waiting_for_transfer_does_not_time_out() -> None:
         writer.write(framed(query("ent.test.", "AXFR", id_=1)))
         assert await read_id(reader) == 1
         for _ in range(3):
-            with DnsClient("127.0.0.1", port).connect() as idle_client:
-                assert await asyncio.to_thread(closed, idle_client)
+            idle_reader, idle_writer = await asyncio.open_connection("127.0.0.1", port)
+            assert await asyncio.wait_for(idle_reader.read(), WAIT_TIMEOUT_S) == b""
+            idle_writer.close()
         delegate.resume.set()
         assert [await read_id(reader) for _ in range(3)] == [1, 1, 1]
         writer.close()

@@ -37,7 +37,7 @@ def files(tmp_path: Path) -> tuple[Path, Path]:
 
 @pytest.fixture
 def server(files: tuple[Path, Path]) -> Iterator[ThreadedServer]:
-    with run_in_thread(config(tls=TlsConfig((ANY_PORT,), *files), limits=Limits(tcp_idle_s=5))) as found:
+    with run_in_thread(config(tls=TlsConfig((ANY_PORT,), *files), limits=Limits(tcp_idle_s=60))) as found:
         yield found
 
 
@@ -69,7 +69,7 @@ def test_dnspython_client_can_query_over_tls(server: ThreadedServer, files: tupl
     query = dns.message.make_query("huge.large.test.", "TXT")
     target = server.tls_target
     reply = dns.query.tls(
-        query, target.host, 5, target.port, ssl_context=client_context(files[0]), server_hostname=NAME
+        query, target.host, 60, target.port, ssl_context=client_context(files[0]), server_hostname=NAME
     )
     assert len(reply.answer[0]) == 8
 
@@ -88,7 +88,7 @@ def test_padded_query_gets_padded_response(name: str, server: ThreadedServer, fi
 
 def test_unpadded_query_gets_unpadded_response(server: ThreadedServer, files: tuple[Path, Path]) -> None:
     with connected(server.tls_target, files[0]) as client:
-        assert reply_options(exchange(client, with_options((KEEPALIVE, b"")))) == {KEEPALIVE: (50).to_bytes(2, "big")}
+        assert reply_options(exchange(client, with_options((KEEPALIVE, b"")))) == {KEEPALIVE: (600).to_bytes(2, "big")}
 
 
 def test_query_can_span_many_tls_records(server: ThreadedServer, files: tuple[Path, Path]) -> None:

@@ -28,6 +28,8 @@ from tests.server.process import ROOT, ServerProcess, run_server_process
 from tools.polling import wait_until
 from tools.ports import free_port
 
+pytestmark = pytest.mark.real_process
+
 
 def zone_text(address: str, serial: int = 1) -> str:
     return f"$TTL 60\nshop.example. IN SOA ns. h. {serial} 2 3 4 5\n@ IN NS ns.\nwww.shop.example. IN A {address}\n".replace(
@@ -220,6 +222,7 @@ async def test_same_file_can_be_served_under_two_origins(tmp_path: Path) -> None
         assert await query_rdata(server, "www.two.example") == ["192.0.2.1"]
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_tcp_per_client_limit_and_idle_timeout_are_enforced(tmp_path: Path) -> None:
     limits = Limits(tcp_idle_s=0.2, tcp_connections_per_client=3)
     async with run_server(ServerConfig((ANY_PORT,), limits=limits)) as server:

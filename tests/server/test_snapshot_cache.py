@@ -27,6 +27,8 @@ from tests.server.async_server import ANY_PORT, query_rdata, run_hosted_server, 
 from tests.server.hosted_api import FakeHostedApi, a, manifest, paged_manifest
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 
 @pytest.fixture
 async def api() -> AsyncIterator[FakeHostedApi]:

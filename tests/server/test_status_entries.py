@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kube.timestamp import format_time
+from kube.timestamp import format_time, utc_now
 from server.sources.hosted.status import MAX_ENTRIES, STALE_AFTER, field_manager, find_stale_entries
 from tests.kube.fake_api import error_response
 from tests.server.async_server import run_hosted_server, wait_for_answer
@@ -33,7 +33,7 @@ def entry(name: str, digest: str = "sha256:old", age: timedelta = timedelta()) -
         "digest": digest,
         "state": "Serving",
         "message": "",
-        "lastTransitionTime": format_time(datetime.now(UTC) - age),
+        "lastTransitionTime": format_time(utc_now() - age),
     }
 
 

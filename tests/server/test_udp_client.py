@@ -17,6 +17,8 @@ from controllers.probe.client import NetworkDnsClient
 from server.protocol.address import Address
 from server.transfer.client import exchange_datagram
 
+pytestmark = pytest.mark.real_process  # Tests the behavior of real sockets.
+
 Exchange = Callable[[str, int], Coroutine[None, None, object]]
 EXCHANGES: dict[str, Exchange] = {
     "transfer": lambda *peer: exchange_datagram(bytes(12), Address(*peer), None, 60.0),

@@ -25,6 +25,8 @@ from server.zone.catalog import Catalog
 from server.zone.validation import InvalidZoneError
 from tests.controllers.providers.hosted.dnssec.test_signer import DOMAIN, HEADER, NOW, ORIGIN, new_signer
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 BLUE, GREEN, RED = "192.0.2.1", "192.0.2.2", "192.0.2.3"
 
 

@@ -330,8 +330,9 @@ class World(system.System):
             stack.enter_context(patch("tools.polling.time", self))
             stack.callback(structlog.configure, **structlog.get_config())
             structlog.configure(
-                processors=[structlog.processors.format_exc_info, self._capture_log],
-                wrapper_class=structlog.make_filtering_bound_logger("info"),
+                processors=[_drop_debug_log, structlog.processors.format_exc_info, self._capture_log],
+                # A processor drops debug entries, so that `structlog.testing.capture_logs` still sees them.
+                wrapper_class=structlog.make_filtering_bound_logger("debug"),
             )
             yield self
 
@@ -355,6 +356,12 @@ class World(system.System):
         """Return the errors and tracebacks that the processes of one name have logged, or else all."""
         errors = [each for each in self.log if each.level == "error" or "exception" in each.fields]
         return "\n".join(str(each) for each in errors if process in (None, each.process))
+
+
+def _drop_debug_log(_: object, level: str, event: Any) -> Any:
+    if level == "debug":
+        raise structlog.DropEvent
+    return event
 
 
 def active_world() -> World | None:

@@ -13,20 +13,37 @@ from kube.client import Client
 from kube.transport import ClientConfig
 from standalone.apiserver.server import ApiServer
 from standalone.up.install import install
+from tests.simulation.world import active_world, simulate
 from tests.standalone.insecure import InsecureApiServer
 
+TEMPLATE_SEED = -1
+"""No test has this seed, so none generates a UID that the template already contains."""
+
 Installer = Callable[[Client], Awaitable[None]]
-_templates: dict[Installer, Path] = {}
+_templates: dict[tuple[Installer, bool], Path] = {}
+"""By installer, and by whether the objects have simulated timestamps."""
 
 
 @asynccontextmanager
 async def preinstalled_api(data_dir: Path, installer: Installer = install) -> AsyncIterator[ApiServer]:
-    """Run an API server on a copy of the data that `installer` wrote. Each installer runs once per process."""
-    if installer not in _templates:
-        _templates[installer] = await _build_template(installer)
-    shutil.copytree(_templates[installer], data_dir, dirs_exist_ok=True)
+    """Run an API server on a copy of the data that `installer` wrote. The data is built once per process."""
+    shutil.copytree(await _get_template(installer), data_dir, dirs_exist_ok=True)
     async with InsecureApiServer(data_dir) as api:
         yield api
+
+
+async def _get_template(installer: Installer) -> Path:
+    is_simulated = active_world() is not None
+    key = installer, is_simulated
+    if key in _templates:
+        return _templates[key]
+    if is_simulated:
+        # In the test's world, this would use up time and random numbers, but only for the first test of a process.
+        with simulate(TEMPLATE_SEED) as world:
+            _templates[key] = world.run(_build_template(installer))
+    else:
+        _templates[key] = await _build_template(installer)
+    return _templates[key]
 
 
 async def _build_template(installer: Installer) -> Path:

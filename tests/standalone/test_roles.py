@@ -160,7 +160,7 @@ def path_of(resource: Resource, zone: ObjectKey, name: str = "") -> str:
 
 
 @pytest.fixture
-async def up(tmp_path: Path, virtual_time: None) -> AsyncIterator[Installation]:
+async def up(tmp_path: Path) -> AsyncIterator[Installation]:
     """The routes of `dns-api up`, without its controllers."""
     async with AsyncExitStack() as stack:
         api = await stack.enter_async_context(InsecureApiServer(tmp_path / "data"))

@@ -19,6 +19,8 @@ from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
 from tools.chart import NAMESPACE, helm
 from tools.control_plane import ControlPlane
 
+pytestmark = pytest.mark.real_process
+
 SETTINGS = (
     *(f"providers.{name}.enabled=true" for name in ("hosted", "route53", "cloudflare")),
     DNSSEC,

@@ -11,7 +11,7 @@ from tests.product.product import ENTRY, Product
 from tests.upgrade.previous import COMMITS, extract_previous_version
 from tests.upgrade.scenario import Scenario, cloud_options, serve_clouds
 
-pytestmark = [pytest.mark.slow, pytest.mark.parametrize("commit", COMMITS)]
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("commit", COMMITS), pytest.mark.real_process]
 
 
 async def test_upgrade_keeps_zones_keys_sources_and_cloud_records(commit: str, tmp_path: Path) -> None:

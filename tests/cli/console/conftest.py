@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from tests.product.product import Up
-from tests.product.run import Products
+from tests.product.run import SharedProducts
 
 
 @pytest.fixture
-def up(products: Products) -> Up:
-    return products.shared("console", "--console", "127.0.0.1:0")
+def up(shared_products: SharedProducts) -> Up:
+    return shared_products.get("console", "--console", "127.0.0.1:0")
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ from standalone.up import console_login
 from standalone.up.console_login import LOGIN_FILE, LoginStore, read_login
 from tests.cli.command import Cli, spawn
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 ORIGIN = "http://127.0.0.1:1"
 
 

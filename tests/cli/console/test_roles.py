@@ -33,7 +33,7 @@ from tests.cli.command import Cli
 from tests.cli.console.test_server import Session, form_value
 from tests.cli.manifest import record_set, to_yaml, zone
 from tests.product.product import Up
-from tests.product.run import Products
+from tests.product.run import SharedProducts
 
 SECRET: Final = b"the-password-of-the-proxy"
 USERS: Final = ("view", "edit", "admin", "namespace", "owner")
@@ -83,8 +83,8 @@ TABLE: Final = {
 
 
 @pytest.fixture
-def up(products: Products) -> Up:
-    return products.shared("console-roles")
+def up(shared_products: SharedProducts) -> Up:
+    return shared_products.get("console-roles")
 
 
 @dataclass

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -13,13 +14,25 @@ from cli.main import build_app
 from controllers.api.group import NAMESPACES
 from tests.cli.zone.objects import SERVED, Run, report
 from tests.kube.fake_api import FakeApi
-from tests.kube.fake_api_fixtures import api, client
+from tests.kube.fake_api_fixtures import client
+from tests.simulation.world import Process, active_world
 
-__all__ = ["api", "client"]
+__all__ = ["client"]
+
+
+@pytest.fixture
+def api(virtual_time: None) -> Iterator[FakeApi]:
+    """Serve from a simulated process of its own, because a command blocks the test's process while it runs."""
+    world = active_world()
+    assert world is not None
+    process, server = Process(world, "api"), FakeApi()
+    process.run(server.start())
+    yield server
+    process.run(server.stop())
 
 
 @pytest.fixture(autouse=True)
-async def _namespace(api: FakeApi) -> None:
+def _namespace(api: FakeApi) -> None:
     api.put(NAMESPACES.path(), {"metadata": {"name": "own"}})
 
 

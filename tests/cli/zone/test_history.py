@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from functools import reduce
 from operator import xor
 from typing import Any
@@ -38,6 +39,7 @@ from tests.cli.zone.objects import (
     zone_class,
 )
 from tests.kube.fake_api import FakeApi
+from tests.simulation.world import active_world
 
 KEY = ObjectKey("own", "z")
 OLD, NEW = content("www"), content("www", "192.0.2.2")
@@ -186,6 +188,9 @@ async def test_reading_stops_once_the_history_matches_or_keeps_moving(
 
 
 async def test_rollback_writes_only_after_confirmation(api: FakeApi, run: Run) -> None:
+    world = active_world()
+    assert world is not None
+    world.suspend(timedelta(days=7).total_seconds())  # The clock starts before the dates of the revisions.
     publish(api, unit(record_set("a", NEW)), revision(1), revision(2, EDIT))
     store(api, record_set("a", NEW, GITOPS))
     assert (await run("zone rollback z --dry-run")).splitlines()[1:4] == [

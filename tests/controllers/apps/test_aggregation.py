@@ -31,6 +31,8 @@ from kube.transport import ClientConfig
 from tests.standalone.insecure import InsecureApiServer
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 GROUP = "/apis/endpoint.hosted.dns.appthrust.io"
 PATH = f"{GROUP}/v1alpha1/endpointrecordsetconversions"
 USER = {"X-Remote-User": "system:serviceaccount:dns-api-system:dns-api"}

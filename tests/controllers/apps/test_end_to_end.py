@@ -17,6 +17,8 @@ from tests.product.conftest import new_harness
 from tests.product.harness import Harness
 from tests.product.run import run_product
 
+pytestmark = pytest.mark.real_process
+
 LIMIT_S = 60.0
 
 

@@ -19,6 +19,8 @@ from tests.effort import effort
 from tools.certificates import CertificateAuthority, KeyPairFiles
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 REVIEWS = [
     review("recordsets", "CREATE", record_set()),

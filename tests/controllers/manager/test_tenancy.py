@@ -25,6 +25,8 @@ from tests.effort import effort
 from tools.polling import wait_until
 from tools.ports import free_port
 
+pytestmark = pytest.mark.real_process  # Uses TLS and measures real latency.
+
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 # Keyed by a spec field that identifies the kind.
 PATHS = {

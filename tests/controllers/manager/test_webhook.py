@@ -22,6 +22,8 @@ from tests.controllers.manager.harness import SYSTEM_NAMESPACE, Harness
 from tools.polling import wait_until
 from tools.ports import free_port
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 KINDS = {each.kind: each for each in (ZONE_CLASSES, ZONES, RECORD_SETS, ZONE_UNITS)}
 RECORD_SETS_PATH = "/validate/dns.appthrust.io/v1alpha1/recordsets"
 

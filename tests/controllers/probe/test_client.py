@@ -114,6 +114,7 @@ async def test_mismatched_udp_responses_are_ignored() -> None:
         assert (await lookup(at)).values == {"192.0.2.1"}
 
 
+@pytest.mark.real_process
 async def test_large_datagrams_are_not_parsed_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     from_wire, parsed_on_loop = dns.message.from_wire, list[int]()
 
@@ -239,6 +240,7 @@ async def test_responses_are_classified_and_counted_by_rcode() -> None:
         assert (await lookup(at)).outcome is AnswerKind.LAME
 
 
+@pytest.mark.real_process
 async def test_unroutable_address_is_not_reported_as_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     nowhere = Address("2001:db8::1")
 
@@ -290,6 +292,7 @@ async def test_invalid_query_name_returns_malformed_without_sending(name: str) -
     assert server.queries == []
 
 
+@pytest.mark.real_process
 async def test_queries_over_socket_limit_wait_instead_of_failing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

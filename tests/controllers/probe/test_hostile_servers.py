@@ -246,6 +246,7 @@ async def test_new_round_uses_reserved_sockets(monkeypatch: pytest.MonkeyPatch) 
     assert found.answers_for(Question("n7.shop.test", A))[0][1].outcome is AnswerKind.DATA
 
 
+@pytest.mark.real_process  # Must also hold for real sockets.
 async def test_query_can_be_cancelled_at_every_step() -> None:
     async with hostile(respond_with_address) as (server, _):
         for steps in range(1, 30):

@@ -16,6 +16,8 @@ from controllers.probe.round import ProbeRound, Server, probe
 from tests.controllers.probe.reference_servers import KINDS, blackhole_server, run_reference_server, zone_text
 from tools.ports import free_port
 
+pytestmark = pytest.mark.real_process
+
 ZONE = "shop.test"
 BIG = " ".join(f'"{letter * 200}"' for letter in "abcdefghi")
 BODY = f"""ns1 IN A 127.0.0.1

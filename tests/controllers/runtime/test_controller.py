@@ -23,6 +23,7 @@ from kube.errors import (
     Unavailable,
 )
 from tests.kube.virtual_loop import eventually
+from tests.simulation.world import STEP_S
 
 Reconcile = Callable[[str], Awaitable[Requeue | None]]
 
@@ -240,7 +241,7 @@ async def test_idle_key_is_reconciled_immediately() -> None:
             moment = asyncio.get_running_loop().time()
             controller.enqueue("a")
             await eventually(lambda: controller.queue.idle)
-            assert work.started[-1][1] == moment
+            assert work.started[-1][1] - moment < 3 * STEP_S  # Two iterations of the event loop, and no timer.
             await asyncio.sleep(10)
 
 

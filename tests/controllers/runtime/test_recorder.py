@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -10,6 +10,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from controllers.runtime.recorder import EventPolicy, EventRecorder, EventType
+from kube import system
 from kube.client import Client
 from kube.objects import ObjectReference
 from tests.kube.fake_api import FakeApi, error_response
@@ -21,13 +22,15 @@ CLASS = ObjectReference("x.io/v1", "ZoneClass", "team-a", "hosted", "uid-c")
 PROVIDER = ObjectReference("x.io/v1", "Provider", "", "hosted")
 
 
-def clock() -> datetime:
-    return datetime(2024, 5, 1, tzinfo=UTC) + timedelta(seconds=asyncio.get_running_loop().time() - 5000)
+def start_clock() -> Callable[[], datetime]:
+    """Return a clock that starts on 2024-05-01."""
+    started_s = system.monotonic()
+    return lambda: datetime(2024, 5, 1, tzinfo=UTC) + timedelta(seconds=system.monotonic() - started_s)
 
 
 @pytest.fixture
 async def recorder(client: Client) -> AsyncIterator[EventRecorder]:
-    found = EventRecorder(client, "composer", instance="pod-1", clock=clock)
+    found = EventRecorder(client, "composer", instance="pod-1", clock=start_clock())
     task = asyncio.create_task(found.run())
     yield found
     assert not task.done()

@@ -20,6 +20,8 @@ from tests.product.availability.reports import scrape, until_reported
 from tests.product.claim import Claim, claim
 from tests.product.harness import Harness, condition
 
+pytestmark = pytest.mark.real_process
+
 COUNT = effort(60, full=150)
 TAKEOVER_S = 60.0
 

@@ -19,6 +19,8 @@ from tests.product.server_process import ServerProcess
 from tests.server.client import DnsClient, query_udp, records
 from tools.polling import poll_until
 
+pytestmark = pytest.mark.real_process
+
 CLIENTS = 4
 REPLY_S = 1.0
 ROUNDS = 2

@@ -25,7 +25,7 @@ from tests.product.dnssec.signed import signed_class, transfer, until_status
 from tests.product.harness import Harness, is_programmed
 from tools.control_plane import binary_dir
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 WWW = claim("www", "A", "192.0.2.1")
 NO_MANAGER = {"DnsApiNoLeader", "DnsApiNamespaceDeletionBlocked"}

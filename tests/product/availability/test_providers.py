@@ -33,6 +33,8 @@ from tests.product.availability.reports import scrape, until_reported
 from tests.product.harness import Harness
 from tools.polling import poll_until, wait_until
 
+pytestmark = pytest.mark.real_process
+
 COUNT = 60
 CLOUDS = [serving_route53, serving_cloudflare]
 TAKEOVER_S = 60.0

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
 from tests.product.contract import admission_bypass_cases
 from tests.product.product import Up
-from tests.product.run import Products
+from tests.product.run import SharedProducts
 
 
-@pytest.fixture(scope="package")
-def product(products: Products) -> Iterator[Up]:
-    with products.run(before=admission_bypass_cases.seed_objects) as product:
-        yield product
+@pytest.fixture(scope="module")
+def product(shared_products: SharedProducts) -> Up:
+    return shared_products.get("contract", before=admission_bypass_cases.seed_objects)

@@ -167,6 +167,7 @@ async def test_zone_class_status_change_triggers_zone_reconcile(instance: InProc
     await harness.until_condition(ZONES, ZONE, "Accepted", "Unknown", "ZoneClassNotResolved")
 
 
+@pytest.mark.real_process  # The simulator has no threads.
 async def test_zone_unit_domain_and_class_are_immutable(instance: InProcessProduct) -> None:
     harness = await harness_for(instance)
     await harness.set_up(WWW)

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import Any, NamedTuple
 
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONES
-from standalone.apiserver.request import ApiRequest, RequestTarget
-from standalone.apiserver.response import Response
-from standalone.apiserver.router import Router
+from tests.product.api_requests import ApiRequests, Reply, Request
 from tests.product.claim import ZONE, Claim, claim, zone_class
 from tests.product.harness import Harness
 from tests.product.product import Up
@@ -25,11 +22,6 @@ KIB = 1024
 WRITE_S = 0.1
 """The core controller's writes are slow, so the whole burst is waiting when the edits arrive."""
 EDITS = 3
-
-
-class Write(NamedTuple):
-    resource: str
-    stored: bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,27 +44,11 @@ def product(own_product: Up) -> Up:
     return own_product
 
 
-@pytest.fixture
-def writes(monkeypatch: pytest.MonkeyPatch) -> list[Write]:
-    """The patches of RecordSets and the writes of ZoneUnits other than their status, in order of completion."""
-    done: list[Write] = []
-    serve = Router._serve
-
-    async def record(router: Router, request: ApiRequest, target: RequestTarget | None, *rest: Any) -> object:
-        if target is None or request.method == "GET":
-            return await serve(router, request, target, *rest)
-        resource = target.resource.plural
-        is_record_set_patch = resource == "recordsets" and request.method == "PATCH"
-        if not is_record_set_patch and (resource, target.subresource) != ("zoneunits", ""):
-            return await serve(router, request, target, *rest)
-        await asyncio.sleep(WRITE_S)
-        response = await serve(router, request, target, *rest)
-        assert isinstance(response, Response)
-        done.append(Write(resource, response.body))
-        return response
-
-    monkeypatch.setattr(Router, "_serve", record)
-    return done
+def is_core_write(request: Request) -> bool:
+    """Return whether a request patches a RecordSet, or writes a ZoneUnit other than its status."""
+    if request.resource == "zoneunits":
+        return request.is_write
+    return request.method == "PATCH" and request.resource in ("recordsets", "recordsets/status")
 
 
 @pytest.mark.slow
@@ -82,8 +58,9 @@ def writes(monkeypatch: pytest.MonkeyPatch) -> list[Write]:
     ids=["many", "large"],
 )
 async def test_work_ahead_of_an_edit_does_not_grow_with_a_burst(
-    harness: Harness, tenant: Harness, writes: list[Write], burst: Burst
+    harness: Harness, tenant: Harness, api_requests: ApiRequests, burst: Burst
 ) -> None:
+    api_requests.delay(is_core_write, WRITE_S)
     await label(tenant, team="busy")
     await harness.apply(zone_class())
     await harness.apply(zone_with_grant(harness.domain, {"matchLabels": {"team": "busy"}}, [("granted-.*", "TXT")]))
@@ -94,14 +71,15 @@ async def test_work_ahead_of_an_edit_does_not_grow_with_a_burst(
         manifest["metadata"]["namespace"] = namespace
         await harness.client.create(RECORD_SETS, manifest)
 
-    async def find_writes_ahead(name: str) -> list[Write]:
+    async def find_writes_ahead(name: str) -> list[Reply]:
         await create(harness.namespace, claim(name, "A", "192.0.2.1"))
-        writes.clear()
+        api_requests.clear()
         async with asyncio.timeout(60):
             while True:
                 await asyncio.sleep(WRITE_S / 10)
+                writes = [each for each in api_requests.replies if is_core_write(each.request)]
                 for position, write in enumerate(writes):
-                    if write.resource == "zoneunits" and name.encode() in write.stored:
+                    if write.request.resource == "zoneunits" and name.encode() in write.body:
                         return writes[:position]
 
     async def measure(factor: int) -> tuple[int, int]:
@@ -110,7 +88,7 @@ async def test_work_ahead_of_an_edit_does_not_grow_with_a_burst(
         await asyncio.gather(*(create(tenant.namespace, each) for each in claims))
         ahead = [await find_writes_ahead(f"edit-{factor}-{number}") for number in range(EDITS)]
         await tenant.until_all_programmed(RECORD_SETS, (each.name for each in claims if "granted" in each.name))
-        return max(map(len, ahead)), max(sum(len(write.stored) for write in each) for each in ahead)
+        return max(map(len, ahead)), max(sum(len(write.body) for write in each) for each in ahead)
 
     # An edit waits for one to five shares, depending on the step of the reconcile at which it arrives. So two
     # measurements cannot be compared with each other. Both stay within one bound, which the larger burst exceeds.

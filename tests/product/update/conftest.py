@@ -7,12 +7,12 @@ from collections.abc import Iterator
 import pytest
 
 from tests.product.product import Up
-from tests.product.run import Products
+from tests.product.run import SharedProducts
 from tools.control_plane import binary_dir
 
 if binary_dir():
 
     @pytest.fixture(scope="package")
-    def product(products: Products) -> Iterator[Up]:
-        with products.run(chart_values=["updateGateway.enabled=true"]) as product:
+    def product(shared_products: SharedProducts) -> Iterator[Up]:
+        with shared_products.run(chart_values=["updateGateway.enabled=true"]) as product:
             yield product

@@ -20,6 +20,8 @@ from tools.fork import ForkedCommand
 from tools.polling import wait_until
 from tools.ports import free_port
 
+pytestmark = pytest.mark.real_process
+
 ZONE = "edit.test"
 
 

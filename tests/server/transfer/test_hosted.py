@@ -21,6 +21,8 @@ from zonemodel.hosted_zone import HostedRecordSet, Transfer
 from zonemodel.name import Fqdn
 from zonemodel.snapshot import record_sets_digest, snapshot_digest
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 ZONE = "shop.example"
 ALLOW_LOOPBACK = Transfer(allow=("127.0.0.0/8",))
 

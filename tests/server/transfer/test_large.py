@@ -33,6 +33,8 @@ from zonemodel.protocol.message_reader import read_message
 from zonemodel.protocol.record import Record
 from zonemodel.rrset import RRset, ZoneData
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 COUNT = 100_000
 MAX_WAIT_S = 1.0
 MAX_WAIT_SHARE = 0.5

@@ -21,6 +21,8 @@ from tests.server.transfer.harness import ZONE, edit, query, run_primary, send_t
 from tests.server.transfer.zone import MutableZone
 from zonemodel.hosted_zone import Transfer
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 ALLOW_LOOPBACK = Transfer(allow=("127.0.0.0/8",))
 ALLOW_KEY = Transfer(allow=(f"key:{KEY_NAME.upper()}", "192.0.2.1"))
 

@@ -16,6 +16,8 @@ from tools.ports import free_port
 from zonemodel.hosted_zone import Transfer
 from zonemodel.name import to_wire
 
+pytestmark = pytest.mark.real_process
+
 ZONE = "edit.test"
 
 

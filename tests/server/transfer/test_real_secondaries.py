@@ -24,6 +24,8 @@ from tests.server.transfer.zone import MutableZone, fetch, wait_for_serial
 from tools.ports import free_port
 from zonemodel.hosted_zone import Transfer
 
+pytestmark = pytest.mark.real_process
+
 
 @asynccontextmanager
 async def pair(kind: str, zone: MutableZone, folder: Path) -> AsyncIterator[tuple[NameServer, Path, Daemon]]:

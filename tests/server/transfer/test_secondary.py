@@ -47,6 +47,8 @@ from zonemodel.name import to_wire
 from zonemodel.protocol.record import Soa, ZoneDiff
 from zonemodel.rrset import RRset
 
+pytestmark = pytest.mark.real_process  # The simulator has no Rust fast path.
+
 
 def config(folder: Path | None, *ports: int, signed: bool = False) -> ServerConfig:
     """Configure a secondary whose primaries listen on `ports`."""

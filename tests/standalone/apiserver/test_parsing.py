@@ -117,6 +117,7 @@ def test_batches_are_bounded_and_never_empty() -> None:
     assert list(map(len, scheduling.split_batches([large, *[1] * (count + 1)], int))) == [1, count, 1]
 
 
+@pytest.mark.real_process  # The simulator has no threads.
 async def test_only_small_work_runs_on_the_event_loop() -> None:
     executor, sizes = scheduling.SerialExecutor(), (1, scheduling.MAX_INLINE_BYTES + 1)
     assert [await executor.run(each, threading.get_ident) == threading.get_ident() for each in sizes] == [True, False]

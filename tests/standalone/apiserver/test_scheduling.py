@@ -20,6 +20,8 @@ from standalone.store.record import Key
 from tests.standalone.rest_client import APPLY_PATCH, RestClient
 from tests.standalone.widget import CRDS, Widgets
 
+pytestmark = pytest.mark.real_process  # The simulator has no threads.
+
 OBJECTS = 2_000
 LIMIT_S = 0.1
 """Measured in CPU time, so machine load has no effect. Without yielding, these requests take several times as long."""

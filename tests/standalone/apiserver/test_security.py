@@ -22,6 +22,8 @@ from standalone.up.kubeconfig import write_kubeconfig
 from tests.standalone.rest_client import RestClient, authenticated_session
 from tests.standalone.widget import NAMESPACES, config_map, config_maps
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 DATABASE_FILES = ("objects.sqlite", "objects.sqlite-wal", "objects.sqlite-shm")
 PRIVATE_FILES = (*DATABASE_FILES, "token", "ca.key", "ca.crt", "server.pem", "kubeconfig")
 on_every_address = pytest.mark.parametrize("host", ["127.0.0.1", "0.0.0.0"])

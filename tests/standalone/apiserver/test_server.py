@@ -246,6 +246,7 @@ async def test_startup_fails_when_data_dir_is_read_only(tmp_path: Path) -> None:
         await InsecureApiServer(tmp_path).start()
 
 
+@pytest.mark.real_process
 async def test_startup_releases_data_dir_when_port_is_in_use(tmp_path: Path) -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))

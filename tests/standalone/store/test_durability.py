@@ -17,6 +17,8 @@ import pytest
 from tests.standalone.rest_client import TIMEOUT_S, RestClient, authenticated_session
 from tests.standalone.widget import config_map, config_maps
 
+pytestmark = pytest.mark.real_process
+
 WRITERS = 8
 PATH = config_maps("default")
 

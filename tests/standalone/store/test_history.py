@@ -140,6 +140,7 @@ async def test_closed_subscription_sends_no_bookmark(server: ApiServer, monkeypa
     stream.close()
 
 
+@pytest.mark.real_process  # Simulated sockets have unlimited buffers.
 async def test_slow_watcher_is_disconnected(
     rest: RestClient, server: ApiServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:

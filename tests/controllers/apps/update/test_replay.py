@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 import pytest
 from dns.rcode import Rcode
 
 from controllers.apps.update.replay import POSSIBLE_REPLAY, Failure, ReplayLog, Result, Signature
+from kube import system
 
 THROTTLED = Failure("throttled", Rcode.REFUSED)
 
@@ -40,7 +40,7 @@ async def test_throttled_updates_are_bounded_but_never_new_again(monkeypatch: py
 
 
 async def test_only_expired_signatures_are_pruned() -> None:
-    log, signatures = ReplayLog(), [Signature(int(time.time()) - age_s, "x") for age_s in (400, 200)]
+    log, signatures = ReplayLog(), [Signature(int(system.time()) - age_s, "x") for age_s in (400, 200)]
     for each in signatures:
         log.add_throttled(each, THROTTLED)
     log.prune()

@@ -27,6 +27,8 @@ from tests.controllers.core.webhook.build import FakeReader, Manifest, record_se
 from tests.controllers.core.webhook.test_handler import review
 from tools.certificates import CertificateAuthority, KeyPairFiles
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 ZONES_PATH = "/validate/dns.appthrust.io/v1alpha1/zones"
 
 
@@ -118,6 +120,7 @@ async def test_body_with_too_many_json_values_returns_413(pair: KeyPairFiles, cl
         assert answer.status == 413
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_slow_handler_is_cancelled_with_504(pair: KeyPairFiles, client: aiohttp.ClientSession) -> None:
     cancelled = asyncio.Event()
 

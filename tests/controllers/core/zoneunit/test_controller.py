@@ -171,7 +171,7 @@ class Harness:
 
 
 @pytest.fixture
-async def harness(tmp_path: Path, virtual_time: None) -> AsyncIterator[Harness]:
+async def harness(tmp_path: Path) -> AsyncIterator[Harness]:
     async with InsecureApiServer(tmp_path) as api, Client(ClientConfig(api.url)) as client:
         for definition in custom_resource_definitions():
             await client.create(DEFINITIONS, definition)

@@ -278,6 +278,7 @@ async def test_hanging_webhook_does_not_block_other_zones(world: World) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_conversion_is_retried_at_once_when_the_ca_bundle_is_fixed(world: World) -> None:
     bundle, world.webhook.authority = world.webhook.authority, CertificateAuthority()
     spec = provider_spec(world.webhook.declaration())

@@ -11,6 +11,6 @@ from tests.controllers.providers.cloudflare.harness import Harness
 
 
 @pytest.fixture
-async def env(tmp_path: Path, virtual_time: None) -> AsyncIterator[Harness]:
+async def env(tmp_path: Path) -> AsyncIterator[Harness]:
     async with Harness(tmp_path) as found:
         yield found

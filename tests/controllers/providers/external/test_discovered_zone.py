@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.providers.external.config import ExternalConfig
 from tests.controllers.probe.reference_servers import run_reference_server, zone_text
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 from tools.ports import free_port
+
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
 
 PARENT, FIRST, SECOND = "127.0.2.1", "127.0.2.2", "127.0.2.3"
 

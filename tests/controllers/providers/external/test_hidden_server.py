@@ -12,6 +12,8 @@ from controllers.providers.external.config import ExternalConfig
 from tests.controllers.probe.fake_network import RESOLVER, build_network
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+
 ONE, TWO, THREE, ADDRESS = "192.0.2.11", "192.0.2.12", "192.0.2.13", "192.0.2.1"
 PARENT = f"shop NS ns1.shop\nshop NS ns2.shop\nns1.shop A {ONE}\nns2.shop A {TWO}\n"
 HOSTS = f"ns1 A {ONE}\nns2 A {TWO}\nns3 A {THREE}\nwww A 192.0.2.2\n"

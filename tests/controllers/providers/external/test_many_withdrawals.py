@@ -14,6 +14,8 @@ from tests.controllers.probe.reference_servers import run_reference_server, zone
 from tests.controllers.providers.external.harness import DOMAIN, NAMESPACE, Harness
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n* IN A 192.0.2.1\n"
 
 

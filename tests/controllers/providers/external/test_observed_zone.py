@@ -11,6 +11,8 @@ from tests.controllers.probe.reference_servers import blackhole_server, run_refe
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+
 EMPTY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n"
 LONG = "".join(letter * 200 for letter in "abcdefghi")
 RECORDS = (

@@ -25,6 +25,8 @@ from tests.controllers.probe.reference_servers import run_reference_server, zone
 from tests.controllers.providers.external.harness import DOMAIN, Harness
 from tools.control_plane import binary_dir
 
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+
 REQUEST_LINE = re.compile(rb"(?:^|\r\n\r\n|\})(GET|POST|PUT|PATCH|DELETE|HEAD) (\S+) HTTP/1\.1\r\n")
 BODY = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\nwww IN A 192.0.2.1\n"
 # The resources that RBAC allows the manager to write.

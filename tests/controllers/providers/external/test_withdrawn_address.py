@@ -14,6 +14,8 @@ from tests.controllers.probe.reference_servers import blackhole_server, run_refe
 from tests.controllers.providers.external.harness import DOMAIN, NAMESPACE, Harness
 from tools.polling import wait_until
 
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+
 ADDRESS = "192.0.2.1"
 BASE = "ns1 IN A 127.0.0.1\nns2 IN A 127.0.0.1\n"
 WITH_ADDRESS = BASE + f"www 600 IN CNAME app.{DOMAIN}.\napp 900 IN A {ADDRESS}\nother IN A {ADDRESS}\n"

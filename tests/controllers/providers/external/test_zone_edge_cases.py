@@ -22,6 +22,8 @@ from tests.controllers.probe.reference_servers import KINDS, run_reference_serve
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
+pytestmark = pytest.mark.real_process  # Probes third-party name servers.
+
 ZONE = Fqdn("shop.test")
 ADDRESS = "192.0.2.1"
 MANY = "".join(f"many 300 IN A 192.0.2.{number}\n" for number in range(1, 101))

@@ -13,7 +13,7 @@ from tests.controllers.providers.hosted.harness import INTERVALS, Harness
 
 
 @pytest.fixture
-async def env(tmp_path: Path, intervals: Intervals, virtual_time: None) -> AsyncIterator[Harness]:
+async def env(tmp_path: Path, intervals: Intervals) -> AsyncIterator[Harness]:
     harness = Harness(tmp_path)
     harness.config = replace(harness.config, intervals=intervals)
     async with harness:

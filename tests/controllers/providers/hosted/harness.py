@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AsyncExitStack
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +30,7 @@ from kube.client import Client
 from kube.errors import KubeError, NotFound
 from kube.informer import Informer
 from kube.objects import ObjectKey, ResourceRef
+from kube.timestamp import utc_now
 from kube.transport import ClientConfig
 from tests.controllers.core.providercontract.conversion.fake_webhook import LocalResolver
 from tests.controllers.providers.hosted.fake_name_server import FakeNameServer, publish_endpoints
@@ -283,7 +284,10 @@ class Harness:
     async def _run_manager(self, own: HostedInformers, informers: Iterable[Informer[Any]]) -> None:
         recorder = EventRecorder(self.client, "hosted")
         context = ProviderContext(
-            self.client, self.informers, recorder, wall_clock=lambda: datetime.now(UTC) + self.clock_offset
+            self.client,
+            self.informers,
+            recorder,
+            wall_clock=lambda: utc_now() + self.clock_offset,
         )
         async with AsyncExitStack() as stack, asyncio.TaskGroup() as tasks:
             tasks.create_task(recorder.run())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from datetime import timedelta
@@ -17,6 +16,7 @@ from controllers.providers.hosted.dnssec.parent import Incomplete, ParentMonitor
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.providers.hosted.zoneunit.writer import HostedZoneWriter, ManifestPlan
+from kube import system
 from kube.errors import Conflict, KubeError, TooLarge, Unavailable
 from tests.controllers.providers.hosted.harness import PARAMETERS, SYSTEM, TEAM, Harness, item
 from tools.polling import wait_until
@@ -52,7 +52,7 @@ async def expect_renewal(env: Harness) -> None:
     async def is_renewed() -> bool:
         hosted = await env.hosted("z") or {}
         assert {each["name"] for each in hosted["spec"]["recordSets"]} == {"@", "www"}
-        return int(hosted["metadata"]["annotations"][EXPIRATION_ANNOTATION]) > time.time() + 35 * DAY_S
+        return int(hosted["metadata"]["annotations"][EXPIRATION_ANNOTATION]) > system.time() + 35 * DAY_S
 
     await wait_until(is_renewed)
 

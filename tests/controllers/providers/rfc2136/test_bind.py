@@ -22,7 +22,7 @@ from tests.controllers.providers.rfc2136.servers import HOST, KEY, KEY_NAME, ZON
 from tests.controllers.providers.shared.lifecycle.fake import DOMAIN
 from tests.controllers.providers.shared.lifecycle.test_rrset import item
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.real_process]
 
 
 class BindWithViews(Bind):

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import copy
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from functools import partial
 from typing import Any, cast
 
@@ -25,11 +24,13 @@ from controllers.providers.shared.context import CLASS_INDEX, DOMAIN_INDEX, ZONE
 from controllers.providers.shared.lifecycle.reconciler import Lifecycle
 from controllers.runtime.recorder import EventRecorder
 from controllers.runtime.writes import send_patches
+from kube import system
 from kube.client import Client
 from kube.errors import Invalid
 from kube.informer import Informer
 from kube.objects import ObjectKey
 from kube.ratelimit import KeyedRateLimiter, RateLimiter, RateLimitPolicy
+from kube.timestamp import utc_now
 from standalone.patch.json_patch import json_patch
 from standalone.status import ApiError
 from tests.controllers.providers.route53 import harness
@@ -120,10 +121,10 @@ class InMemoryHarness:
         self._reconciler = Lifecycle(provider, controller_context, partial(send_patches, context.client))
 
     def clock(self) -> float:
-        return time.monotonic() + self._ahead_s
+        return system.monotonic() + self._ahead_s
 
     def wall_clock(self) -> datetime:
-        return datetime.now(UTC) + timedelta(seconds=self._ahead_s)
+        return utc_now() + timedelta(seconds=self._ahead_s)
 
     def fqdn(self, owner: str) -> str:
         name = f"{owner}.{self.domain}." if owner != "@" else f"{self.domain}."

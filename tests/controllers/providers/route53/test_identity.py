@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ from controllers.providers.route53.session import CredentialChain, SessionCache,
 from controllers.providers.route53.webhook import validate_identity, validate_spec, validate_status
 from kube.errors import Invalid
 from kube.objects import ObjectKey
+from kube.timestamp import utc_now
 from tests.controllers.providers.route53.fake.errors import FaultKind
 from tests.controllers.providers.route53.fake.server import FakeAws
 from tests.controllers.providers.route53.harness import (
@@ -121,7 +122,7 @@ async def test_ready_identity_tolerates_two_failed_checks(tmp_path: Path, aws: F
 def test_session_is_cached_and_renewed_before_expiry(aws: FakeAws) -> None:
     aws.identities.add_user(KEY_ID, SECRET, ACCOUNT)
     aws.identities.add_role(ROLE)
-    moment = datetime.now(UTC)
+    moment = utc_now()
     sessions = SessionCache(aws.url, lambda: moment)
     body = {"accountID": OTHER_ACCOUNT, "region": "eu-central-1", "assumeRoleChain": [{"roleARN": ROLE}]}
     chain = CredentialChain(ObjectKey("team", "identity"), IdentitySpec.model_validate(body))

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
-from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
+from kube.timestamp import utc_now
 from ownership.entry import build_entry
 from ownership.member import Member, MemberType
 from ownership.naming import OwnerID, owner_state_name
@@ -66,7 +66,7 @@ async def backend_of(aws: FakeAws) -> AsyncIterator[Route53Backend]:
     spec = IdentitySpec.model_validate({"accountID": ACCOUNT, "region": "eu-central-1"})
     (hosted_zone,) = aws.route53.zones.values()
     with ThreadPoolExecutor(2) as threads:
-        sessions = SessionCache(aws.url, lambda: datetime.now(UTC))
+        sessions = SessionCache(aws.url, utc_now)
         account = Route53Api(
             CredentialChain(ObjectKey("team", "identity"), spec),
             sessions,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from datetime import UTC, datetime
 
 import pytest
 
@@ -14,6 +13,7 @@ from controllers.providers.route53.ownership_backend import Route53Backend
 from controllers.providers.route53.session import CredentialChain, SessionCache
 from kube.objects import ObjectKey
 from kube.ratelimit import RateLimiter, RateLimitPolicy
+from kube.timestamp import utc_now
 from ownership.backends.protocol import Backend
 from ownership.errors import BackendError, ConflictError, OutcomeUnknownError, RejectedError, UnavailableError
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
@@ -35,7 +35,7 @@ def backend(aws: FakeAws) -> Iterator[Backend]:
         ObjectKey("team", "identity"), IdentitySpec.model_validate({"accountID": ACCOUNT, "region": "eu-central-1"})
     )
     with ThreadPoolExecutor(2) as threads:
-        sessions = SessionCache(aws.url, lambda: datetime.now(UTC))
+        sessions = SessionCache(aws.url, utc_now)
         account = Route53Api(chain, sessions, RateLimiter(RateLimitPolicy(10_000.0)), threads)
         yield Route53Backend(account, zone.id, Fqdn(DOMAIN))
 

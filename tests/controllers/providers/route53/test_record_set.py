@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 
 from controllers.api.group import RECORD_SETS, ZONE_UNITS, ZONES
+from kube import system
 from tests.controllers.providers.route53.fake.errors import Fault, FaultKind
 from tests.controllers.providers.route53.harness import DOMAIN, Harness, a, alias, api_record_set, cname, record, txt
 
@@ -281,10 +280,10 @@ async def test_throttling_is_reported_and_backs_off(env: Harness, fault_kind: Fa
 async def test_retry_after_is_honoured(env: Harness) -> None:
     await env.set_up()
     env.aws.faults.inject(Fault(FaultKind.THROTTLING, CHANGE, retry_after="1"))
-    started = time.monotonic()
+    started = system.monotonic()
     await env.apply(a("www"))
     await env.wait_until_programmed(RECORD_SETS, "www")
-    assert time.monotonic() - started >= 1.0
+    assert system.monotonic() - started >= 1.0
 
 
 @pytest.mark.slow

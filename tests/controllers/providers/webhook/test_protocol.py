@@ -13,7 +13,6 @@ from typing import Any, cast
 import aiohttp
 import pytest
 from aiohttp import web
-from aiohttp.test_utils import RawTestServer
 
 from controllers.api.endpoint import ConversionInput, merge_options
 from controllers.apps.source.annotations import COMMON_NAMES, OPTION_NAMES, PREFIXES, parse_annotations, parse_settings
@@ -345,8 +344,10 @@ async def http_client(status: int | None, body: bytes = b"") -> AsyncIterator[We
             await done.wait()
         return web.Response(status=status or 204, body=body, headers={"Location": "/elsewhere"})
 
-    async with RawTestServer(handle) as server, aiohttp.ClientSession() as session:
-        fields = {"url": str(server.make_url("/")), "timeout_seconds": 60.0 if status else 0.05}
+    listener = await asyncio.get_running_loop().create_server(web.Server(handle), "127.0.0.1", 0)
+    async with listener, aiohttp.ClientSession() as session:
+        port = listener.sockets[0].getsockname()[1]
+        fields = {"url": f"http://127.0.0.1:{port}/", "timeout_seconds": 60.0 if status else 0.05}
         yield WebhookClient(session, ENDPOINT.model_copy(update=fields))
         done.set()
 

@@ -10,11 +10,18 @@ import pytest
 
 from tests.controllers.core.providercontract.conversion.fake_webhook import ConversionServer
 from tests.kube.virtual_loop import VirtualTimeLoop
+from tests.simulation.world import active_world
 from tools.certificates import CertificateAuthority
 
 
 def pytest_asyncio_loop_factories(item: pytest.Item) -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:
-    return {"virtual": VirtualTimeLoop}
+    return {"loop": _new_event_loop}
+
+
+def _new_event_loop() -> asyncio.AbstractEventLoop:
+    """Return a simulated loop. Tests that need real TLS connections also get a virtual clock, to skip the timeouts."""
+    world = active_world()
+    return VirtualTimeLoop() if world is None else world.new_event_loop()
 
 
 @pytest.fixture(scope="session")

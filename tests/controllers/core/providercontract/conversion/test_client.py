@@ -34,6 +34,8 @@ from tests.controllers.core.providercontract.conversion.fake_webhook import (
 )
 from tools.certificates import CertificateAuthority
 
+pytestmark = pytest.mark.real_process  # The simulator skips TLS.
+
 CONTEXT = {
     "zone": {"namespace": "team", "name": "example", "domainName": "example.com"},
     "recordSet": {"namespace": "app", "name": "www-a", "recordName": "www", "type": "A"},

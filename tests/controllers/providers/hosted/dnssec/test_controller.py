@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from base64 import b64decode
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
@@ -21,6 +20,7 @@ from controllers.providers.hosted.dnssec.rrsig import SignatureFields
 from controllers.providers.hosted.parameters import DAY_S
 from controllers.providers.hosted.zoneunit.publisher import EXPIRATION_ANNOTATION
 from controllers.runtime.metrics import SIGNATURE_EXPIRY
+from kube import system
 from tests.controllers.providers.hosted.harness import PARAMETERS, SYSTEM, TEAM, Harness, item
 from tools.polling import wait_until
 
@@ -72,7 +72,9 @@ async def skip_wait(env: Harness) -> None:
     """Restart just after the current waiting period ends. A longer absence would start it again."""
     status = await until_status(env, lambda status: status.get("nextActionTime"))
     await env.stop("manager")
-    env.clock_offset = timedelta(seconds=datetime.fromisoformat(status["nextActionTime"]).timestamp() + 1 - time.time())
+    env.clock_offset = timedelta(
+        seconds=datetime.fromisoformat(status["nextActionTime"]).timestamp() + 1 - system.time()
+    )
     await env.start_manager()
 
 
@@ -81,7 +83,7 @@ async def test_signatures_are_valid_by_both_times_after_the_clock_jumps(env: Har
         spec = (await env.hosted("z") or {})["spec"]
         wire = [text for each in spec["recordSets"] if each["type"] == "RRSIG" for text in each["wire"]]
         fields = [SignatureFields.parse(b64decode(text)) for text in (*wire, *spec["soaSignatures"])]
-        return all(each.inception_s <= time.time() + days * DAY_S < each.expiration_s for each in fields)
+        return all(each.inception_s <= system.time() + days * DAY_S < each.expiration_s for each in fields)
 
     await sign(env)
     env.clock_offset = timedelta(days=40)
@@ -119,7 +121,7 @@ async def test_stalled_zone_keeps_its_records_signed(env: Harness, patch: dict[s
             "NSEC",
             "RRSIG",
         }
-        return int(hosted["metadata"]["annotations"][EXPIRATION_ANNOTATION]) > time.time() + 35 * DAY_S
+        return int(hosted["metadata"]["annotations"][EXPIRATION_ANNOTATION]) > system.time() + 35 * DAY_S
 
     await wait_until(is_renewed)
 
@@ -143,7 +145,7 @@ async def test_expiry_is_exported_for_a_zone_that_no_controller_manages(env: Har
 )
 @pytest.mark.slow
 async def test_ds_waits_for_unsigned_answers(env: Harness, soa_ttl_s: int, before_s: int, after_s: int) -> None:
-    started_s = int(time.time())
+    started_s = int(system.time())
     await env.zone_class(parameters=PARAMETERS | {"soa": {"ttl": soa_ttl_s}})
     await env.unit("z", [item("www", ttl=before_s)])
     await env.wait_until(lambda: env.is_programmed("z", "www"))

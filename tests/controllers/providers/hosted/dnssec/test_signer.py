@@ -180,6 +180,7 @@ def test_highest_ttl_follows_deletions_and_is_bounded_by_the_validity() -> None:
         assert signer.max_ttl_s == expected_s
 
 
+@pytest.mark.real_process  # The simulator has no threads.
 async def test_only_small_edits_are_signed_on_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     signer = new_signer()
     signer.update({}, NOW)

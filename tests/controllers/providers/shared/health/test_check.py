@@ -118,6 +118,7 @@ def test_the_host_defaults_to_the_value() -> None:
     assert b"Host: web.test\r\n" in build_request("192.0.2.1", target(443, "web.test", protocol="HTTPS"))
 
 
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_connection_failures() -> None:
     assert (await checker().check(target(free_port(), protocol="TCP"))).message == "connection refused"
     async with serve(None) as (port, _):
@@ -127,6 +128,7 @@ async def test_connection_failures() -> None:
         assert (await checker().check(target(port, protocol="HTTPS"))).message == "TLS error"
 
 
+@pytest.mark.real_process  # The simulator skips TLS.
 async def test_https_accepts_any_certificate(tmp_path: Path) -> None:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(*write_certificate(tmp_path, 1))
