@@ -15,7 +15,8 @@ IMAGE_ENV := $(VENV)/image-python
 TEST_ENV ?= $(IMAGE_ENV)
 TEST_PYTHON := $(TEST_ENV)/bin/python
 # Use at most four workers, to leave CPU for the processes that tests start.
-PYTEST := $(TEST_PYTHON) -m pytest -q -n auto --maxprocesses=4 --dist worksteal
+# A module stays on one worker, because its tests can share an installation.
+PYTEST := $(TEST_PYTHON) -m pytest -q -n auto --maxprocesses=4 --dist loadfile
 # `make lint` runs tests/rules.
 ALL_TESTS := tests --ignore=tests/rules
 CRATES := server/native bench/generator
@@ -37,11 +38,16 @@ DNS ?= 127.0.0.1:5353
 DATA ?= .dns-api
 # Cache bytecode, because the tests start hundreds of processes.
 unexport PYTHONDONTWRITEBYTECODE
-# The order of a set can decide the order of writes, so simulated tests repeat exactly only with a fixed hash seed.
-ifndef DNS_API_SEED
-test fuzz: export PYTHONHASHSEED ?= 0
-test-%: export PYTHONHASHSEED ?= 0
+# Draw the seed here, because Python needs its hash seed before it starts.
+ifeq ($(DNS_API_SEED),random)
+override DNS_API_SEED := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
+export DNS_API_SEED
 endif
+# The order of a set can decide the order of writes, so simulated tests repeat exactly only with the same hash seed.
+test fuzz: export PYTHONHASHSEED ?= $(or $(DNS_API_SEED),0)
+test-%: export PYTHONHASHSEED ?= $(or $(DNS_API_SEED),0)
+# A seed also shuffles the modules of `make test`, and the tests in each. xdist would otherwise sort the modules by size.
+SHUFFLE := $(if $(DNS_API_SEED),-p randomly --randomly-seed=$(DNS_API_SEED) --no-loadscope-reorder)
 
 .PHONY: help setup tools lock upgrade run test test-slow test-endurance test-kube test-kube-short fuzz test-pure lint lint-native format bench bench-qps bench-summary bench-update bench-transfer bench-tls bench-scaling bench-controllers bench-ownership bench-probe bench-endpoint bench-cluster bench-coredns manifests sbom clean
 
@@ -102,9 +108,9 @@ run: $(PRODUCT) ## Run dns-api with the example zone; does not need root
 		"      To build it, install Rust $$(sed -n 's/^rust-version = "\(.*\)"/\1/p' server/native/Cargo.toml) or later and a C linker, then run: make --always-make run"
 	@$(BIN)/dns-api up --api $(API) --dns $(DNS) --data-dir $(DATA) -f examples/hosted
 
-test: setup ## Run the fast tests, or those in TESTS
+test: setup ## Run the fast tests, or those in TESTS; DNS_API_SEED=random shuffles them
 	@echo "==> tests"
-	@$(PYTEST) $(or $(TESTS),$(ALL_TESTS))
+	@$(PYTEST) $(SHUFFLE) $(or $(TESTS),$(ALL_TESTS))
 
 # Every worker collects its own tests, so pass only the files that contain slow ones.
 SLOW_FILES = $(sort $(shell grep -rlF --include='test_*.py' mark.slow tests))
@@ -114,7 +120,7 @@ PYTEST_SLOW = $(TEST_PYTHON) -m pytest -q --timeout=900 --durations=15 $(or $(TE
 
 test-slow: setup ## Run the slow tests and a short fuzz run (some need real zones in DNS_API_DATA)
 	@echo "==> slow tests"
-	@$(PYTEST_SLOW) -m 'slow and not endurance' -n $(SLOW_WORKERS) --dist load --maxschedchunk=1
+	@$(PYTEST_SLOW) -m 'slow and not endurance' -n $(SLOW_WORKERS) --dist loadgroup
 
 test-endurance: setup ## Run every test with full iteration counts, including the endurance tests
 	@echo "==> endurance tests"
