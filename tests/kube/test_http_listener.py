@@ -74,6 +74,8 @@ async def harness(tmp_path: Path) -> AsyncIterator[Harness]:
     instance.end_watches.set()
     for writer in instance.writers:
         writer.transport.abort()
+    # Otherwise, `stop` would wait for the stalled uploads until its timeout.
+    await wait_until(lambda: not instance.listener._connections, "the connections to close")
     await instance.listener.stop()
 
 
