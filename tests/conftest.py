@@ -101,7 +101,7 @@ def pytest_runtest_makereport() -> Generator[None, pytest.TestReport, pytest.Tes
     return report
 
 
-@pytest.hookimpl(tryfirst=True)  # xdist reads the groups in the same hook.
+@pytest.hookimpl(tryfirst=True)  # xdist 3.8 reads the groups in the same hook.
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """With `--dist loadgroup`, keep the tests that share an installation on one worker."""
     if not config.getoption("loadgroup", default=False):
