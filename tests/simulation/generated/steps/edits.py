@@ -60,7 +60,9 @@ def send(run: Run, dice: Dice, record: Record, answer: Answer) -> bool:
     change = Change(record.author, record.label, min(answer, default="192.0.2.0"), record.type)
     had_zone = run.stored(zone) is not None
     request = path.publish if answer else path.remove
-    is_acknowledged = request(Site.of(view), change)
+    site = Site.of(view)
+    site.key_name = zone.key  # Records belong to the name of their key, also after a move.
+    is_acknowledged = request(site, change)
     outcome = "" if is_acknowledged else " (not acknowledged)"
     run.note(f"  {record.author} sets {record} to {min(answer, default='nothing')} by {path.name}{outcome}")
     # A RecordSet for a Zone that is gone says so in its status, which counts as a refusal.

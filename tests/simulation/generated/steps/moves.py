@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 
 from controllers.api.group import RECORD_SETS, ZONES
+from controllers.api.update_key import UPDATE_KEYS
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.installation import PUBLIC, can_have_pointers, zone_class
 from tests.simulation.generated.model import Place, Zone
@@ -152,7 +153,10 @@ def _expect_new_place(run: Run, zone: Zone, place: Place) -> None:
 
 
 def _clean_up(run: Run, dice: Dice, zone: Zone, old: Zone) -> None:
-    """Tenants remove their old manifests, and the forward zone is selected again."""
+    """Tenants remove their old manifests, keys make room for new ones, and the forward zone is selected again."""
+    for each in run.cluster.list(UPDATE_KEYS):
+        if each["spec"]["zoneRef"]["name"] == old.name:
+            run.retry(partial(run.cluster.delete, each))
     for each in run.cluster.list(RECORD_SETS):
         spec = each["spec"]
         is_attack = (spec["name"], spec["type"]) in zone.refused or spec["name"] == FOREIGN
