@@ -147,7 +147,7 @@ class TokenPath(RecordSetPath):
         return _is_acknowledged(partial(self._send, site, change, delete))
 
     def _send(self, site: Site, change: Change, request: Callable[[Client, Object], Awaitable[object]]) -> None:
-        name = f"{site.public.name}-{change.author}"
+        name = f"{site.public.name}-{change.author}".replace(".", "-")
         text, binding = (
             f"dns-api.{name}.secret",
             Binding(Role.EDIT, change.author, ObjectKey(site.public.namespace, site.public.name)),
@@ -304,7 +304,11 @@ class UpdatePath(Path):
         entries["api-password"] = self.API_PASSWORD.encode()
         data = {key: b64encode(value).decode() for key, value in entries.items()}
         scope = {"names": ["*"], "types": ["A", "AAAA"], "dyndns": {}, "powerdns": {}}
-        spec = {"zoneRef": {"namespace": site.public.namespace, "name": site.public.name}, "secretRef": {"name": name}, **scope}
+        spec = {
+            "zoneRef": {"namespace": site.public.namespace, "name": site.public.name},
+            "secretRef": {"name": name},
+            **scope,
+        }
         key = manifest("UpdateKey", change.author, name, spec)
         return [{"apiVersion": "v1", "kind": "Secret", "metadata": key["metadata"], "data": data}, key]
 

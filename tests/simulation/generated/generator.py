@@ -61,7 +61,7 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
     installation = draw_installation(dice.about("installation"))
     with run_cluster(installation.features, seed) as cluster:
         writes = _trace_writes(cluster)
-        run = Run(cluster, installation)
+        run = Run(cluster, installation, edits.repeat_edit)
         taken: list[int] = []
         try:
             _set_up(run, dice.about("set-up"))
@@ -131,7 +131,6 @@ def _set_up(run: Run, dice: Dice) -> None:
     cluster.primary.add_zone(REGISTRY)
     cluster.listeners.append(partial(signing.follow_ds_records, run))
     run.web_servers = {each: start_web_server(run.world, each) for each in WEB_ADDRESSES}
-    run.chores.append(edits.repeat_failed_edits)
     first = [each for each in run.model.zones if each not in installation.later]
     for zone in first:
         zones.prepare(run, zone)

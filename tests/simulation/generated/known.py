@@ -88,6 +88,27 @@ def move_serves_outdated_copy(finding: Finding) -> bool:
 
 
 @_known(0)
+def move_drops_edit(finding: Finding) -> bool:
+    """An edit that is acknowledged while a move finishes is never served."""
+    return _after(finding, "move finishing") and _after(finding, f"{finding.record} edited while finishing")
+
+
+@_known(0)
+def move_holds_back_deletions(finding: Finding) -> bool:
+    """During a move on the same servers, a record that its author deletes stays, and so does its RecordSet."""
+    record = finding.record
+    is_deleted = record is not None and any(not each.answer for each in record.history.versions[1:])
+    return finding.promise == "everything_converges" and is_deleted and _after(finding, "moving in place")
+
+
+@_known(0)
+def rollback_skips_moved_records(finding: Finding) -> bool:
+    """After a move, a rollback skips the records that came from the old Zone, and exits with 0."""
+    is_undone = finding.promise in ("command_does_what_it_says", "everything_converges")
+    return is_undone and _after(finding, "moved") and _after(finding, f"{finding.record} rolled back")
+
+
+@_known(0)
 def move_interrupts_including_view(finding: Finding) -> bool:
     """A view loses the included records for a moment when the move of their Zone finishes."""
     return finding.kind == "included" and finding.is_missing and _after(finding, "move finishing")

@@ -93,6 +93,7 @@ class Record:
         writer: How it is written: by `manifest`, by `key`, by a source, or not by its author at all.
         is_pinned: It is never removed, so that others can try to take its name.
         is_frozen: Its author has lost the right to change it.
+        is_abandoned: A known fault has left it with another value, so it is neither edited nor checked.
         is_admitted: Off while it is evicted.
         follows: The record whose answers it has, as an alias or through a wildcard.
     """
@@ -104,6 +105,7 @@ class Record:
     type: str = "A"
     is_pinned: bool = False
     is_frozen: bool = False
+    is_abandoned: bool = False
     history: History = field(default_factory=History)
     is_admitted: Switch = field(default_factory=lambda: Switch(True))
     follows: Record | None = None
@@ -113,7 +115,7 @@ class Record:
 
     @property
     def is_editable(self) -> bool:
-        return not self.is_frozen and self.is_admitted.target is True
+        return not self.is_frozen and not self.is_abandoned and self.is_admitted.target is True
 
     @property
     def name(self) -> str:
@@ -333,9 +335,12 @@ class Model:
     # The questions
 
     def probes(self) -> Iterator[Probe]:
+        abandoned = {each.history for each in self.records if each.is_abandoned}
         for zone in self.zones:
             for probe in (*self._of_names(zone), *self._of_pointers(zone), *self._of_delegations(zone)):
-                if not any(each.is_abandoned for each in probe.zones):
+                histories = [each.history for each in probe.layers]
+                is_abandoned = any(each.is_abandoned for each in probe.zones) or not abandoned.isdisjoint(histories)
+                if not is_abandoned:
                     yield probe
 
     def _of_names(self, zone: Zone) -> Iterator[Probe]:

@@ -48,14 +48,18 @@ class Interruption:
 
 
 class Run:
-    """Attributes:
-    findings: The broken promises that no known fault explains.
-    known: The names of the known faults that the run has met.
-    commands: The commands that have succeeded.
-    chores: What users do while they wait, such as to repeat failed edits. Each returns whether work remains.
+    """One cluster and its model. `repeat_edit` is what a user does after an edit has failed.
+
+    Attributes:
+        findings: The broken promises that no known fault explains.
+        known: The names of the known faults that the run has met.
+        commands: The commands that have succeeded.
+        attacks: The objects that attackers have written, each with the zone that it aims at.
     """
 
-    def __init__(self, cluster: Cluster, installation: Installation) -> None:
+    def __init__(
+        self, cluster: Cluster, installation: Installation, repeat_edit: Callable[[Run, Record], None]
+    ) -> None:
         self.cluster = cluster
         self.world = cluster.world
         self.installation = installation
@@ -66,7 +70,7 @@ class Run:
         self.known: set[str] = set()
         self.commands: set[str] = set()
         self.transcript: list[str] = []
-        self.chores: list[Callable[[Run], bool]] = []
+        self._repeat_edit = repeat_edit
         self.web_servers: dict[str, Process] = {}
         self.attacks: list[tuple[Zone, Object]] = []
         self.registered_ds: dict[Zone, list[str]] = {}
@@ -98,6 +102,8 @@ class Run:
         else:
             self.note(f"KNOWN FAULT {fault.name}: {finding}")
             self.known.add(fault.name)
+            if finding.record is not None and finding.kind in ("record", "edit"):
+                finding.record.is_abandoned = True
             if finding.promise == "name_keeps_its_tenant":  # The model cannot follow a name to a new tenant.
                 finding.zones[0].abandon()
 
@@ -277,9 +283,10 @@ class Run:
         was_converged = False
         while True:
             self.confirm_blocked_changes()
-            has_chores = any([chore(self) for chore in self.chores])  # noqa: C419 - each must run
-            divergences = list(self.checker.divergences())
-            is_converged = not divergences and not has_chores
+            for record in self._uncertain_records():
+                self._repeat_edit(self, record)
+            divergences = [*self.checker.divergences(), *self._unacknowledged_edits()]
+            is_converged = not divergences
             if is_converged and was_converged:
                 break
             is_explained = divergences and all(recognize(each) for each in divergences)
@@ -292,16 +299,17 @@ class Run:
         self.model.settle()
         self.note("  settled")
 
-    def _report_unsettled(self, divergences: list[Finding]) -> None:
-        for record in self.uncertain_records:
+    def _unacknowledged_edits(self) -> Iterator[Finding]:
+        for record in self._uncertain_records():
             message = "no edit is acknowledged, although there are no faults"
-            divergences.append(Finding("everything_converges", str(record), message, (record.zone,), "edit", record))
+            yield Finding("everything_converges", str(record), message, (record.zone,), "edit", record)
+
+    def _report_unsettled(self, divergences: list[Finding]) -> None:
         for each in divergences:
             self.report(replace(each, message=f"{each.message}. Status: {self._describe_problems(each)}"))
 
-    @property
-    def uncertain_records(self) -> list[Record]:
-        """The records whose last edit has an unknown outcome, and can be repeated."""
+    def _uncertain_records(self) -> list[Record]:
+        """Return the records whose last edit has an unknown outcome, and can be repeated."""
         editable = [each for each in self.open_records if each.is_editable and str(each) not in self.checker.muted]
         return [each for each in editable if not each.history.is_certain]
 

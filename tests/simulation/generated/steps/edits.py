@@ -44,6 +44,8 @@ def write(run: Run, dice: Dice, record: Record, answer: Answer) -> bool:
     """Ask for one value, or for ABSENT, without a command. Return whether the request was acknowledged."""
     version = record.history.propose(answer)
     version.is_acknowledged = send(run, dice, record, answer)
+    if record.zone.leaving is not None:
+        record.zone.events.add(f"{record} edited while finishing")
     return version.is_acknowledged
 
 
@@ -97,13 +99,10 @@ def _special_record_set(run: Run, record: Record) -> Object:
     return record_set
 
 
-def repeat_failed_edits(run: Run) -> bool:
-    """Write each record whose last edit has an unknown outcome again. Return whether there was one."""
-    uncertain = run.uncertain_records
-    for record in uncertain:
-        values = record.history.latest or new_answer(run, record)
-        write(run, Dice(f"retry {record}"), record, frozenset({min(values)}))
-    return bool(uncertain)
+def repeat_edit(run: Run, record: Record) -> None:
+    """Write a record whose last edit has an unknown outcome."""
+    values = record.history.latest or new_answer(run, record)
+    write(run, Dice(f"retry {record}"), record, frozenset({min(values)}))
 
 
 def edit(run: Run, dice: Dice, records: list[Record]) -> bool:
@@ -192,7 +191,7 @@ def replace_address(run: Run, dice: Dice) -> None:
     old = min(record.history.latest)
     (new,) = new_answer(run, record)
     answer = record.history.latest - {old} | {new}
-    run_record_command(run, dice, record, answer, "record", "replace", old, new, "--yes", "-n", record.author, *_WAIT)
+    run_record_command(run, dice, record, answer, "record", "replace", old, new, "--yes", *_WAIT)
 
 
 @step(2, "apply", "delete")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from typing import Final
 
 from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.update_key import UPDATE_KEYS
@@ -14,6 +15,8 @@ from tests.simulation.generated.run import Run, step
 from tests.simulation.generated.steps import edits, zones
 from tests.simulation.generated.steps.tenants import attack_zone
 from tests.simulation.site import FOREIGN, PLATFORM, Site, manifest, provider_ref
+
+_DURING_A_MOVE: Final = frozenset({"moving", "moving in place", "move finishing"})
 
 
 def _destinations(run: Run, zone: Zone) -> list[Place]:
@@ -47,6 +50,8 @@ def start_move(run: Run, dice: Dice) -> None:
     zones.set_foreign_record(run, zone)  # The command rightly refuses to leave it behind.
     zone.features.add("move")
     zone.events.add("moving")
+    if place == zone.place:
+        zone.events.add("moving in place")
     if place == PUBLIC and zone.place != PUBLIC and not zone.has_pointers.target:
         zone.has_pointers.turn(None)  # With `all`, the reverse zone selects the new Zone.
     before = {each["metadata"]["name"] for each in cluster.list(ZONES)}
@@ -103,7 +108,7 @@ def end(run: Run, dice: Dice, zone: Zone) -> None:
         if zone.has_pointers.target is None:
             zone.has_pointers.turn(False)
         run.settle()
-        zone.events.discard("moving")
+        zone.events -= _DURING_A_MOVE
 
 
 def _finish(run: Run, dice: Dice, zone: Zone) -> bool:
@@ -133,7 +138,7 @@ def _finish(run: Run, dice: Dice, zone: Zone) -> bool:
     run.monitors.watch(Site.of(run.view(zone)))
     _clean_up(run, dice, zone, old)
     run.settle()
-    zone.events -= {"moving", "move finishing"}
+    zone.events -= _DURING_A_MOVE
     return True
 
 

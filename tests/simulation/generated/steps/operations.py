@@ -46,7 +46,7 @@ def roll_back(run: Run, dice: Dice) -> None:
     run.world.sleep(2.0)
     record.history.declare(_make_a_mistake(run, dice, record))
     interruption = edits.draw_interruption(run, dice, _elsewhere(run, record), 2)
-    record.zone.events.add("rolled back")
+    record.zone.events.add(f"{record} rolled back")
     if run.insist(record.zone, "zone rollback", "--to", checkpoint, "--yes", interruption=interruption):
         run.expect_done("zone rollback", [each for each in run.probes_of(record.zone, record) if each.kind == "record"])
 

@@ -165,6 +165,7 @@ def lose_keys(run: Run, dice: Dice) -> None:
         run.command("dnssec", "import", *map(str, sorted(folder.glob("*.key"))), "-n", zone.namespace)
         wait_for_phase(run, zone, "Secure")
     elif run.insist(zone, "dnssec reset"):
+        run.world.sleep(2.0)  # Until then, the status asks the registrar for the old DS record.
         _register(run, zone, [])
         run.world.sleep(10.0)
         wait_for_phase(run, zone, "Secure")

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from controllers.api.group import CORE_FINALIZER, PROVIDER_FINALIZER
+from controllers.api.group import PROVIDER_FINALIZER
 from kube.errors import KubeError
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.installation import CAPPED, LOGIN, PUBLIC, grants
@@ -76,8 +76,10 @@ def withdraw_attacks(run: Run, zone: Zone | None = None) -> None:
         if stored is None or zone not in (attacked, None):
             continue
         # A tenant can block the deletion of its own objects with any finalizer. Only it can undo that.
-        if PROVIDER_FINALIZER in stored["metadata"].get("finalizers", ()):
-            run.retry(partial(run.cluster.patch, stored, {"metadata": {"finalizers": [CORE_FINALIZER]}}))
+        finalizers = stored["metadata"].get("finalizers", ())
+        if PROVIDER_FINALIZER in finalizers:
+            others = [each for each in finalizers if each != PROVIDER_FINALIZER]
+            run.retry(partial(run.cluster.patch, stored, {"metadata": {"finalizers": others}}))
         run.retry(partial(run.cluster.delete, stored))
 
 
@@ -104,7 +106,8 @@ def attack_with_zone(run: Run, dice: Dice) -> None:
     view = View(run.cluster, f"rogue-{domain}", domain, namespace=author)
     change = Change(author, label, _refused_value(run, author, "A"))
     zone.refused.add((f"{label}.{domain}".removesuffix(f".{zone.domain}"), "A"))
-    zone.events.add("zone attacked")
+    if author == RIVAL:
+        zone.events.add("child waiting")  # It has consent, and only the shop's record stands in its way.
     run.note(f"  attack with a Zone for {domain} and {change}")
     with suppress(KubeError):
         run.cluster.apply(view.zone_class(), view.zone(), view.record_set(change))

@@ -141,6 +141,7 @@ def _can_be_deleted(run: Run, zone: Zone) -> bool:
     # What is frozen cannot be created again.
     is_restricted = any("revoked" in each.events for each in (zone, *_needed_by(zone)))
     is_ours = zone.place.provider != "external" and "secondary" not in zone.features
+    has_children = has_children or "child waiting" in zone.events
     return is_ours and not has_children and not is_moving and not is_restricted
 
 
