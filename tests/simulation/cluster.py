@@ -11,7 +11,7 @@ import atexit
 import shutil
 import ssl
 import tempfile
-from collections.abc import Callable, Collection, Coroutine, Iterator
+from collections.abc import Callable, Collection, Coroutine, Iterator, Sequence
 from contextlib import AsyncExitStack, ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, lru_cache, partial
@@ -201,7 +201,7 @@ class Cluster:
         """Yield the name servers that clients of a group reach."""
         return (name for name in NAME_SERVERS if NAME_SERVERS[name] == group and self._is_serving(name))
 
-    def stable_servers(self, group: str) -> list[str]:
+    def stable_servers(self, group: str) -> Sequence[str]:
         """Return the ready name servers that a controller must wait for. It may not yet know of one that has just come back."""
         latest = max(self._started_at, self.world.now - STABLE_READINESS_S)
         return [each for each in self.ready_servers(group) if self.ready_since[each] <= latest]

@@ -206,7 +206,7 @@ def proves_absence(reply: dns.message.Message) -> bool:
 
 
 def _is_between(first: dns.name.Name | str, name: dns.name.Name | str, following: dns.name.Name | str) -> bool:
-    is_last = following <= first  # type: ignore[operator]
+    is_last = following <= first
     if is_last:
-        return first < name or name < following  # type: ignore[operator]
-    return first < name < following  # type: ignore[operator]
+        return first < name or name < following
+    return first < name < following

@@ -80,13 +80,26 @@ class Checker:
         for probe in self._model.probes() if probes is None else probes:
             servers = self._servers_of(probe.place)
             if not is_settled and probe.place.group is not None:
-                servers = self._cluster.stable_servers(probe.place.group)
+                servers = list(self._cluster.stable_servers(probe.place.group))
             answers = {self._ask(each, probe) for each in servers}
             if answers - probe.final() and str(probe) not in self.muted:
                 message = f"the answers are {_show(answers)}, and not {_show(probe.final())}"
                 yield _finding_of(probe, "everything_converges", message, is_missing=ABSENT in answers)
         if probes is None:
             yield from self._wrong_delegations()
+
+    def ttls_of(self, probe: Probe) -> set[int]:
+        """Return the TTLs with which the servers answer a question."""
+        self._read_providers()
+        found = set()
+        for server in self._servers_of(probe.place):
+            if server in NAME_SERVERS:
+                answer = self._cluster.query(server, probe.name, probe.type).answer
+                found |= {each.ttl for each in answer if each.rdtype.name == probe.type}
+            else:
+                records = self._contents[server].get(probe.domain, ())
+                found |= {each[2] for each in records if each[:2] == (probe.name, probe.type)}
+        return found
 
     # When to check
 

@@ -43,6 +43,10 @@ _FEATURES: Final = (
     *("tenants", "sources", "keys", "health", "guard", "move", "delete"),
 )
 _ONLY_HOSTED: Final = ("signed", "alias")
+_UNSUPPORTED: Final[dict[str, tuple[str, ...]]] = {
+    HOSTED: ("ownership",),
+    "external": (*_ONLY_HOSTED, "ownership", "keys", "health", "parent"),
+}
 
 
 def all_commands() -> Iterator[str]:
@@ -65,9 +69,7 @@ def valid_pairs() -> set[Pair]:
     pairs = set(combinations(sorted(_FEATURES), 2))
     pairs -= {_pair("ownership", each) for each in _ONLY_HOSTED}
     for provider in _PROVIDERS:
-        unsupported = ("ownership",) if provider == HOSTED else _ONLY_HOSTED
-        if provider == "external":
-            unsupported = (*_ONLY_HOSTED, "ownership", "keys", "health", "parent")
+        unsupported = _UNSUPPORTED.get(provider, _ONLY_HOSTED)
         pairs |= {_pair(provider, each) for each in _FEATURES if each not in unsupported}
     return pairs
 

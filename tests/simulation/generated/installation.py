@@ -148,6 +148,9 @@ class _Drawing:
         public.features.add("view")
         view.add(Record(view, "db.prod", PLATFORM, "manifest", is_pinned=True))
         view.add(Record(view, "vault", PLATFORM, "internal-ingress"))
+        if dice.chance("dual stack", 0.5):
+            view.add(Record(view, "both", PLATFORM, "manifest", is_pinned=True))
+            public.add(Record(public, "both", PLATFORM, "manifest", "AAAA"))
         shared = public.records.get(("name-0", "A"))
         # A source for the name would be placed in both views, and an update would meet the other view's record.
         if shared is not None and shared.writer == "manifest":

@@ -90,15 +90,27 @@ def move_serves_outdated_copy(finding: Finding) -> bool:
 @_known(0)
 def move_drops_edit(finding: Finding) -> bool:
     """An edit that is acknowledged while a move finishes is never served."""
-    return _after(finding, "move finishing") and _after(finding, f"{finding.record} edited while finishing")
+    is_lost = _after(finding, "move finishing") or finding.promise == "everything_converges"
+    return is_lost and _after(finding, f"{finding.record} edited while finishing")
+
+
+@_known(0)
+def move_locks_out_update_key(finding: Finding) -> bool:
+    """An update key that is created again after a move cannot change the records that it had written."""
+    is_dynamic = finding.record is not None and finding.record.writer == "key"
+    return finding.kind == "edit" and is_dynamic and _after(finding, "moved")
 
 
 @_known(0)
 def move_holds_back_deletions(finding: Finding) -> bool:
     """During a move on the same servers, a record that its author deletes stays, and so does its RecordSet."""
+    if not _after(finding, "moving in place"):
+        return False
+    if finding.promise == "command_can_be_repeated":  # The move then waits for the record in the new Zone.
+        return "nothing declares" in finding.message
     record = finding.record
     is_deleted = record is not None and any(not each.answer for each in record.history.versions[1:])
-    return finding.promise == "everything_converges" and is_deleted and _after(finding, "moving in place")
+    return finding.promise == "everything_converges" and is_deleted
 
 
 @_known(0)

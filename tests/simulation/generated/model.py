@@ -135,6 +135,7 @@ class Zone:
         features: What it uses, for the report on coverage.
         events: What has happened to it, by which known faults are recognized.
         refused: Labels and types that someone has asked for without the right to them.
+        shows_hidden: Whether it serves the included AAAA records at the names of its own A records.
         has_pointers: Whether the reverse zone selects it.
     """
 
@@ -153,6 +154,7 @@ class Zone:
     exists: Switch = field(default_factory=lambda: Switch(False))
     included: Zone | None = None
     is_including: Switch = field(default_factory=lambda: Switch(False))
+    shows_hidden: Switch = field(default_factory=lambda: Switch(None, is_changing=True))
     parent: Zone | None = None
     is_delegated: Switch = field(default_factory=lambda: Switch(False))
     has_pointers: Switch = field(default_factory=lambda: Switch(False))
@@ -297,7 +299,7 @@ class Model:
         """Forget all earlier states, because every server has the final one."""
         self._oldest.clear()
         for zone in self.zones:
-            for switch in (zone.exists, zone.is_including, zone.is_delegated, zone.has_pointers):
+            for switch in (zone.exists, zone.is_including, zone.shows_hidden, zone.is_delegated, zone.has_pointers):
                 switch.settle()
         for record in self.records:
             record.history.settle()
@@ -355,7 +357,9 @@ class Model:
             zones = [zone]
             # Only RecordSets are included, and not what the provider or the ZoneClass adds.
             if copied and copied.writer not in ("foreign", "class"):
-                layers.append(_layer_of(copied, zone.exists, zone.is_including))
+                is_hidden = rdtype == "AAAA" and (label, "A") in zone.records
+                hiding = [zone.shows_hidden] if is_hidden else []
+                layers.append(_layer_of(copied, zone.exists, zone.is_including, *hiding))
                 zones.append(copied.zone)
             kind = "record" if len(zones) == 1 else "included"
             yield Probe(kind, zone.place, zone.domain, name, rdtype, tuple(layers), tuple(zones), own or copied)

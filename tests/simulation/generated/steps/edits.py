@@ -12,6 +12,7 @@ import yaml
 from kube.errors import KubeError
 from tests.simulation.cluster import Object
 from tests.simulation.generated.dice import Dice, NoCandidateError
+from tests.simulation.generated.findings import Finding
 from tests.simulation.generated.installation import BULK_RECORDS
 from tests.simulation.generated.model import ABSENT, Answer, Record, Zone
 from tests.simulation.generated.run import Interruption, Run, step
@@ -181,6 +182,24 @@ def edit_with_command(run: Run, dice: Dice) -> None:
     else:
         answer = new_answer(run, record)
         run_record_command(run, dice, record, answer, "record", "set", *_target(record), *answer, "--ttl", str(TTL))
+
+
+@step(2, "record set")
+def change_ttl(run: Run, dice: Dice) -> None:
+    """Only the TTL changes. Copies and PTR records follow it, and key rollovers must allow for it."""
+    record = dice.pick("record", (each for each in _in_writable_zones(run) if "move" not in each.zone.features))
+    run.settle()
+    ttl_s = dice.pick("TTL", (120, 240))
+    if not record.history.latest or run.command("record", "set", *_target(record), "--ttl", str(ttl_s)).code != 0:
+        return
+    run.settle()
+    for probe in run.model.probes():
+        if probe.record is not record or ABSENT in probe.final() or str(probe) in run.checker.muted:
+            continue
+        ttls = run.checker.ttls_of(probe)
+        if ttls != {ttl_s}:
+            message = f"the TTLs are {ttls}, and not {ttl_s}"
+            run.report(Finding("command_does_what_it_says", f"TTL of {probe}", message, probe.zones, "TTL", record))
 
 
 @step(1.5, "record replace")

@@ -172,5 +172,9 @@ def _clean_up(run: Run, dice: Dice, zone: Zone, old: Zone) -> None:
         return
     is_named = "named" in reverse.features
     candidates = [each for each in run.model.zones if can_have_pointers(run.model, each, is_named=is_named)]
-    selected = [each for each in candidates if not is_named or (each.has_pointers.target is not False and each.is_open)]
+    selected = candidates
+    if is_named:
+        # A zone that is still moving has two Zones, and so cannot be named.
+        resting = [each for each in candidates if each.is_open and each not in run.moves]
+        selected = [each for each in resting if each.has_pointers.target is not False]
     zones.apply_reverse_selection(run, dice.about("reverse"), selected)

@@ -92,6 +92,25 @@ def attack_record(run: Run, dice: Dice) -> None:
     attack_zone(run, dice, dice.pick("zone", _attackable(run)))
 
 
+@step(2)
+def give_up_attacks(run: Run, dice: Dice) -> None:
+    """Deleting a refused RecordSet must not delete the records that it has asked for."""
+    withdraw_attacks(run, dice.pick("zone", (zone for zone, _ in run.attacks)))
+
+
+@step(2.5)
+def declare_foreign_record(run: Run, dice: Dice) -> None:
+    """Not even the zone's owner changes or deletes a record that dns-api did not create, without adopting it."""
+    foreign = [each for each in run.open_records if each.writer == "foreign" and each.history.latest]
+    record = dice.pick("record", (each for each in foreign if each.zone not in run.moves))
+    value = FOREIGN_ADDRESS if dice.chance("same value", 0.4) else _refused_value(run, record.author, "A")
+    manifest = run.view(record.zone).record_set(Change(record.author, record.label, value))
+    run.note(f"  {record.author} asks for {record} with {value}, and gives up")
+    run.retry(partial(run.cluster.apply, manifest))
+    run.world.sleep(dice.pick("wait", (0.05, 3.0)))
+    run.retry(partial(run.cluster.delete, manifest))
+
+
 @step(2.5)
 def attack_with_zone(run: Run, dice: Dice) -> None:
     """Create a Zone for a domain that has an owner, or below it without consent, or over another tenant's names."""

@@ -53,6 +53,7 @@ def fill(run: Run, dice: Dice, zone: Zone) -> None:
         run.monitors.watch(Site.of(run.view(zone)))
     for record in zone.records.values():
         edits.publish_first_value(run, dice.about(record), record)
+    zone.shows_hidden.turn(False)
     edits.allow_unchecked_addresses(zone)
     set_foreign_record(run, zone, FOREIGN_ADDRESS)
 
@@ -119,6 +120,7 @@ def delete_zone(run: Run, dice: Dice) -> None:
     zone.features.add("delete")
     zone.events.add("deleted")
     zone.exists.turn(False)
+    zone.shows_hidden.turn(None)
     for view in _including(run, zone):
         view.is_including.turn(None)  # Its copies stay if the Zone goes before they do.
     interruption = edits.draw_interruption(run, dice, others, 16)
@@ -155,6 +157,7 @@ def _undelete(run: Run, dice: Dice, zone: Zone, others: list[Record]) -> None:
         run.world.sleep(2.0)
     zone.events.add("undeleting")
     zone.exists.turn(True)
+    zone.shows_hidden.turn(False)
     edits.allow_unchecked_addresses(zone)
     for view in _including(run, zone):
         view.is_including.turn(True)
