@@ -127,11 +127,14 @@ def move_interrupts_including_view(finding: Finding) -> bool:
 
 
 @_known(0)
-def move_from_server_of_parent_never_ends(finding: Finding) -> bool:
-    """A child cannot leave the RFC 2136 server of its parent, because that answers from the child until it has left."""
-    is_stuck = finding.promise == "command_can_be_repeated" and finding.kind == "zone move"
+def move_of_child_waits_for_delegation(finding: Finding) -> bool:
+    """The move of a child never ends if the parent is on its RFC 2136 server, or is itself moving on the same servers.
+
+    The new delegation does not become Programmed in either case.
+    """
+    is_stuck = finding.promise == "command_can_be_repeated" and "stop delegating" in finding.message
     parent = finding.zones[0].parent if is_stuck else None
-    return parent is not None and parent.place.provider == "rfc2136" and "stop delegating" in finding.message
+    return parent is not None and (parent.place.provider == "rfc2136" or "moving in place" in parent.events)
 
 
 @_known(0)

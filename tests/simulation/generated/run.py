@@ -184,6 +184,7 @@ class Run:
             self.calm_down()
             self.confirm_blocked_changes()
             result = self.zone_command(zone, command, *more)
+            self.world.sleep(2.0)  # If it has found nothing left to write, it has not waited for the first attempt.
         if result.code == 0 or is_done():
             return True
         self.abandon(zone, "command_can_be_repeated", command, " ".join(result.stderr.split())[-700:])

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import PROVIDER_FINALIZER
+from controllers.api.update_key import UNDO_ANNOTATION
 from kube.errors import KubeError
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.installation import CAPPED, LOGIN, PUBLIC, grants
@@ -41,6 +42,13 @@ def _refused_value(run: Run, author: str, rdtype: str) -> str:
     return value
 
 
+def _foreign_records(run: Run, zone: Zone) -> list[Record]:
+    # Only the provider refuses a RecordSet for such a name, so a view or a new Zone rightly gets a copy of it.
+    if "view" in zone.features or zone in run.moves:
+        return []
+    return [each for each in zone.records.values() if each.writer == "foreign" and each.history.latest]
+
+
 def attack_zone(run: Run, dice: Dice, zone: Zone) -> None:
     """Ask for a record that the author must not have, with or without forged metadata."""
     attacks = list(_WITHOUT_A_GRANT)
@@ -48,7 +56,7 @@ def attack_zone(run: Run, dice: Dice, zone: Zone) -> None:
     is_published = all(each.history.versions[0].answer for each in zone.records.values() if each.is_pinned)
     if "tenants" in zone.features and is_published and "revoked" not in zone.events:
         attacks += _BEYOND_THE_GRANT
-        unmanaged = [each for each in zone.records.values() if each.writer in ("foreign", "class")]
+        unmanaged = [each for each in zone.records.values() if each.writer == "class"] + _foreign_records(run, zone)
         attacks += [(RIVAL, each.label, "A") for each in unmanaged if each.history.versions[0].answer]
     author, label, rdtype = dice.pick("attack", attacks)
     change = Change(author, label, _refused_value(run, author, rdtype), rdtype)
@@ -63,6 +71,9 @@ def attack_zone(run: Run, dice: Dice, zone: Zone) -> None:
             run.attacks += [(zone, each) for each in PATHS[path].objects(Site.of(view), change)]
         return
     forged = [{}, *forged_metadata(run.cluster, author)]
+    if any(each.writer == "key" and each.author == author for each in zone.records.values()):
+        # With a forged undo log, a tenant would hold up its own dynamic updates.
+        forged = [each for each in forged if UNDO_ANNOTATION not in each.get("annotations", {})]
     manifest = with_metadata(view.record_set(change), forged[dice.pick("metadata", range(len(forged)))])
     run.attacks.append((zone, manifest))
     with suppress(KubeError):
@@ -101,8 +112,7 @@ def give_up_attacks(run: Run, dice: Dice) -> None:
 @step(2.5)
 def declare_foreign_record(run: Run, dice: Dice) -> None:
     """Not even the zone's owner changes or deletes a record that dns-api did not create, without adopting it."""
-    foreign = [each for each in run.open_records if each.writer == "foreign" and each.history.latest]
-    record = dice.pick("record", (each for each in foreign if each.zone not in run.moves))
+    record = dice.pick("record", (each for zone in run.open_zones for each in _foreign_records(run, zone)))
     value = FOREIGN_ADDRESS if dice.chance("same value", 0.4) else _refused_value(run, record.author, "A")
     manifest = run.view(record.zone).record_set(Change(record.author, record.label, value))
     run.note(f"  {record.author} asks for {record} with {value}, and gives up")
