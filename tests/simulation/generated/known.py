@@ -32,9 +32,9 @@ def recognize(finding: Finding) -> KnownFault | None:
     return next((each for each in KNOWN_FAULTS if each.explains(finding)), None)
 
 
-def _known(seed: int, *steps: int) -> Callable[[Callable[[Finding], bool]], None]:
+def _known(seed: int, steps: list[int]) -> Callable[[Callable[[Finding], bool]], None]:
     def register(explains: Callable[[Finding], bool]) -> None:
-        KNOWN_FAULTS.append(KnownFault(explains.__name__, explains.__doc__ or "", explains, seed, steps))
+        KNOWN_FAULTS.append(KnownFault(explains.__name__, explains.__doc__ or "", explains, seed, tuple(steps)))
 
     return register
 
@@ -46,21 +46,21 @@ def _after(finding: Finding, event: str) -> bool:
 # New children
 
 
-@_known(0)
+@_known(seed=21, steps=[2])
 def child_hides_names_of_its_parent(finding: Finding) -> bool:
     """A new child zone takes the parent's records below its domain offline."""
     is_covered = finding.record is not None and finding.record.label.endswith(".lab")
     return is_covered and _after(finding, "child created")
 
 
-@_known(0)
+@_known(seed=65, steps=[1])
 def child_answers_before_its_parent_has_the_cut(finding: Finding) -> bool:
     """A name server answers from a hosted child while the signed parent proves that it does not exist."""
     is_coming_or_going = bool(finding.zones) and bool(finding.zones[0].events & {"created", "deleted"})
     return finding.kind == "cut" and is_coming_or_going
 
 
-@_known(0)
+@_known(seed=8, steps=[])
 def view_refuses_delegation_of_a_tenant(finding: Finding) -> bool:
     """A view without grants of its own does not delegate a child that the included Zone has allowed."""
     if finding.kind != "delegation" or finding.promise != "everything_converges":
@@ -72,13 +72,13 @@ def view_refuses_delegation_of_a_tenant(finding: Finding) -> bool:
 # Moves
 
 
-@_known(0)
+@_known(seed=16, steps=[16])
 def move_deletes_pointers(finding: Finding) -> bool:
     """The automatic PTR records of a zone go when its move starts or finishes."""
     return finding.kind == "pointer" and finding.is_missing and _after(finding, "moving")
 
 
-@_known(0)
+@_known(seed=65, steps=[3, 5])
 def move_serves_outdated_copy(finding: Finding) -> bool:
     """A move goes back to the value that a tenant had when it made the copy of its RecordSet."""
     record = finding.record
@@ -87,21 +87,21 @@ def move_serves_outdated_copy(finding: Finding) -> bool:
     return is_tenants and is_outdated and _after(finding, "moving")
 
 
-@_known(0)
+@_known(seed=32, steps=[3, 5, 7])
 def move_drops_edit(finding: Finding) -> bool:
     """An edit that is acknowledged while a move finishes is never served."""
     is_lost = _after(finding, "move finishing") or finding.promise == "everything_converges"
     return is_lost and _after(finding, f"{finding.record} edited while finishing")
 
 
-@_known(0)
+@_known(seed=85, steps=[7, 16, 35])
 def move_locks_out_update_key(finding: Finding) -> bool:
     """An update key that is created again after a move cannot change the records that it had written."""
     is_dynamic = finding.record is not None and finding.record.writer == "key"
     return finding.kind == "edit" and is_dynamic and _after(finding, "moved")
 
 
-@_known(0)
+@_known(seed=55, steps=[11])
 def move_holds_back_deletions(finding: Finding) -> bool:
     """During a move on the same servers, a record that its author deletes stays, and so does its RecordSet."""
     if not _after(finding, "moving in place"):
@@ -113,20 +113,20 @@ def move_holds_back_deletions(finding: Finding) -> bool:
     return finding.promise == "everything_converges" and is_deleted
 
 
-@_known(0)
+@_known(seed=35, steps=[15, 16, 36])
 def rollback_skips_moved_records(finding: Finding) -> bool:
     """After a move, a rollback skips the records that came from the old Zone, and exits with 0."""
     is_undone = finding.promise in ("command_does_what_it_says", "everything_converges")
     return is_undone and _after(finding, "moved") and _after(finding, f"{finding.record} rolled back")
 
 
-@_known(0)
+@_known(seed=32, steps=[3, 5])
 def move_interrupts_including_view(finding: Finding) -> bool:
     """A view loses the included records for a moment when the move of their Zone finishes."""
     return finding.kind == "included" and finding.is_missing and _after(finding, "move finishing")
 
 
-@_known(0)
+@_known(seed=17, steps=[4])
 def move_of_child_waits_for_delegation(finding: Finding) -> bool:
     """The move of a child never ends if the parent is on its RFC 2136 server, or is itself moving on the same servers.
 
@@ -137,7 +137,7 @@ def move_of_child_waits_for_delegation(finding: Finding) -> bool:
     return parent is not None and (parent.place.provider == "rfc2136" or "moving in place" in parent.events)
 
 
-@_known(0)
+@_known(seed=5, steps=[22])
 def refused_record_blocks_move(finding: Finding) -> bool:
     """A move cannot finish while a refused RecordSet has a finalizer of its own."""
     is_stuck = finding.promise == "command_can_be_repeated" and finding.kind == "zone move"
@@ -147,7 +147,7 @@ def refused_record_blocks_move(finding: Finding) -> bool:
 # Deletion
 
 
-@_known(0)
+@_known(seed=26, steps=[8, 9])
 def tenant_takes_name_during_undelete(finding: Finding) -> bool:
     """A RecordSet that was refused as a conflict gets the name while its zone is deleted and brought back."""
     return finding.promise == "name_keeps_its_tenant" and _after(finding, "undeleting")
