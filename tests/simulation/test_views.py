@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from tests.simulation.cluster import Features, Object, run_cluster
+from tests.simulation.paths import PATHS
 from tests.simulation.site import PLATFORM, Answers, Change, Site, create_namespaces, only
 
 pytestmark = pytest.mark.slow
@@ -16,7 +17,7 @@ PROMPT_S = 5.0
 
 @pytest.fixture
 def site() -> Iterator[Site]:
-    with run_cluster(Features()) as cluster:
+    with run_cluster(Features(gateway=True)) as cluster:
         create_namespaces(cluster)
         created = Site(cluster, "example", internal=True)
         created.create()
@@ -82,3 +83,38 @@ def test_deletion_ends_if_the_copy_never_comes(site: Site) -> None:
     cluster.world.sleep(PROMPT_S)
     assert view.answers("www") == only(own.value)
     view.wait_for("www")
+
+
+def test_waiting_record_does_not_join_an_override_that_stays(site: Site) -> None:
+    cluster, view = site.cluster, site.views[1]
+    override = view.record_set(Change(PLATFORM, "www", "target.example.net", "CNAME"))
+    cluster.apply(override)
+    view.wait_for("www", "target.example.net.", rdtype="CNAME")
+    cluster.apply(site.public.record_set(site.change(PLATFORM, "www")))
+    cluster.apply(view.record_set(Change(PLATFORM, "www", "text", "TXT")))
+    cluster.world.sleep(PROMPT_S)
+
+    disable(site, override)
+    cluster.world.sleep(0.02)
+    cluster.patch(override, {"spec": {"disabled": False}})
+    cluster.world.sleep(PROMPT_S)
+
+    other = site.change(PLATFORM, "other")
+    cluster.apply(view.record_set(other))
+    view.wait_for("other", other.value)
+
+
+@pytest.mark.parametrize("path", ["update", "powerdns"])
+def test_dynamic_update_deletes_an_override(site: Site, path: str) -> None:
+    cluster, view = site.cluster, site.views[1]
+    own, public = site.change(PLATFORM, "www"), site.change(PLATFORM, "www")
+    assert PATHS[path].publish(Site.of(view), own)
+    cluster.apply(site.public.record_set(public))
+    cluster.world.sleep(PROMPT_S)
+    seen: Answers = set()
+    cluster.zone_listeners.append(lambda *_: seen.update(view.answers("www")))
+
+    assert PATHS[path].remove(Site.of(view), own)
+
+    view.wait_for("www", public.value)
+    assert seen <= only(own.value) | only(public.value)

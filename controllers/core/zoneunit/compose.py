@@ -503,13 +503,13 @@ class _ZoneComposer:
         capacity = UnitCapacity(self.draft.inputs, self.draft.stored)
         self._apply_updates(capacity)
         moving = hold_for_replacement_zone(self.draft)
+        overrides = hold_for_included_records(self.draft)
         # The guard comes before additions, so that nothing takes a name whose deletion is blocked.
         change_set, blocked = _apply_guard(self.draft, self.cache)
         additions = self._additions()
         hostnames = HostnameIndex(self.zone, self.draft.inputs, self.draft.items, self._find_claim)
         pending += self._admit(additions, hostnames, capacity)
         held = hold_in_accepted_zone(self.draft, additions)
-        overrides = hold_for_included_records(self.draft)
         zone_result = self._add_warnings(hostnames)
         self._evaluate_disabled()
         self._mark_stale_results()
@@ -520,7 +520,7 @@ class _ZoneComposer:
             self._build_parts(pending, additions),
             zone_needs_finalizer=True,
             needs_finalizer=self.draft.owners,
-            change_set=change_set.without(held | overrides) if change_set is not None else None,
+            change_set=change_set.without(held) if change_set is not None else None,
             blocked=blocked,
             # A generated RecordSet waits without a time limit, so it needs no polling.
             held=frozenset(moving).union(overrides, (key for key in held if not is_generated(self.draft.claims[key]))),

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from functools import partial
 from typing import Final
 
 from controllers.api.condition import (
@@ -66,6 +67,7 @@ from controllers.core.zoneunit.inputs import (
     ZONE_INDEX,
     CoreInformers,
     ZoneInputs,
+    find_included,
     gather,
     zone_key_of,
 )
@@ -294,7 +296,7 @@ class CoreReconciler:
         return composition, finalizer_failures
 
     def _complete_inputs(self, inputs: ZoneInputs, cache: CompositionCache) -> ZoneInputs:
-        """Add the inputs that `gather` does not read: conversion results, the replacement Zone and the time."""
+        """Add the inputs that `gather` does not read: conversion results, the related Zones and the time."""
         if (requests := conversion_requests(inputs, cache)) is not None:
             inputs = replace(inputs, conversion_results=self.conversions.submit(inputs.key, requests))
         if any(claim.deleting for claim in inputs.record_sets):
@@ -302,6 +304,8 @@ class CoreReconciler:
             inputs = replace(inputs, replacement_zone=replacement)
         if inputs.zone is not None and inputs.zone.deleting:
             inputs = replace(inputs, lasting_delegation=find_lasting_delegation(self._informers, inputs.zone))
+        if inputs.included_zone is not None:
+            inputs = replace(inputs, find_included=partial(find_included, self._informers, inputs.included_zone))
         cutoff = format_time(self._wall_clock() - REPLACEMENT_GRACE)
         return replace(inputs, replacement_cutoff=cutoff, is_crd_terminating=cache.is_crd_terminating)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
@@ -72,7 +72,7 @@ class ZoneInputs:
     after the timestamp `replacement_cutoff` may wait for the other deletions that its replacement needs.
     The RecordSets in `endpoint_namespaces` are generated for other namespaces, which their labels name.
     `included_zone` is the Zone in `spec.include`, whose grants and evictions follow its records.
-    `list_included` returns the live items that the Zone copies from it. It reads that whole zone, so call it only if needed.
+    `find_included` returns its live items at some names. A preview has none, because it shows the result and not the waits.
     `lasting_delegation` says why a terminating Zone's deletion needs confirmation, if a delegation would outlast it.
     `references_result` is the result of `validate_references`, if it is known. Several steps need it, and it reads every part.
     """
@@ -98,7 +98,7 @@ class ZoneInputs:
     replacement_zone: ReplacementZone | None = None
     references_result: ConditionResult | None = None
     included_zone: Zone | None = None
-    list_included: Callable[[], list[UnitRecordSet]] = field(default=list, compare=False)
+    find_included: Callable[[Set[str]], list[UnitRecordSet]] | None = field(default=None, compare=False)
     lasting_delegation: str = ""
 
     def labels_of(self, namespace: str) -> Mapping[str, str] | None:
@@ -250,7 +250,6 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
     withdrawals = withdrawal_informers.for_zone(key) if withdrawal_informers is not None else ()
     claimants = set(claimants) | {claim.meta.namespace for claim in withdrawals}
     namespaces = _get_namespaces(informers, {key.namespace, *claimants})
-    included_zone = informers.directory.included_zone(zone)
     return ZoneInputs(
         key=key,
         zone=zone,
@@ -265,18 +264,20 @@ def gather(informers: CoreInformers, contracts: ContractCache, key: ObjectKey, c
         waivers=withdrawal_informers.waivers_for(withdrawals) if withdrawal_informers is not None else {},
         withdrawal_versions=resolve_withdrawal_versions(contracts, provider, withdrawals),
         authority=informers.directory.evaluate(zone),
-        included_zone=included_zone,
-        list_included=partial(_list_originals, informers, included_zone),
+        included_zone=informers.directory.included_zone(zone),
     )
 
 
-def _list_originals(informers: CoreInformers, included_zone: Zone | None) -> list[UnitRecordSet]:
+def find_included(informers: CoreInformers, included_zone: Zone | None, names: Set[str]) -> list[UnitRecordSet]:
+    """Return the live items at `names` that a Zone copies from the one that it includes."""
     if included_zone is None or included_zone.deleting:
         return []
     originals = []
     for item in items_of(informers.zone_units.by_index(ZONE_INDEX, included_zone.key)):
+        if item.name not in names or item.deletion_requested:
+            continue
         claim = informers.record_sets.get(item.key)
-        if claim is not None and derivation_of(claim) is None and not item.deletion_requested:
+        if claim is not None and derivation_of(claim) is None:
             originals.append(item)
     return originals
 

@@ -19,7 +19,7 @@ from controllers.api.condition import (
     condition_unknown,
     find_condition,
 )
-from controllers.api.derived import derivation_of, gives_way, possible_tenants
+from controllers.api.derived import INCLUDED, derivation_of, gives_way, possible_tenants
 from controllers.api.endpoint_group import OWNER_NAME_LABEL
 from controllers.api.include import overrides
 from controllers.api.record_set import RecordSet, is_active
@@ -69,16 +69,22 @@ def hold_for_included_records(draft: Draft) -> set[ObjectKey]:
     The include controller writes a copy only once the override is being deleted or disabled. Without this wait, the
     name would not exist in between, and resolvers would cache that. The wait has a time limit, because the copy may be
     refused.
+
+    Call this before additions are admitted, so that none takes a name whose deletion is undone.
     """
     inputs = draft.inputs
-    if inputs.included_zone is None or not inputs.has_atomic_replacement:
+    if inputs.find_included is None or not inputs.has_atomic_replacement:
         return set()
     deletions = [item for item in draft.new_deletions() if _may_wait_for_copy(draft, item)]
     if not deletions:
         return set()
     names = {item.name for item in deletions}
-    included = _types_by_name(inputs.list_included(), names)
+    included = _types_by_name(inputs.find_included(names), names)
     remaining = _types_by_name((item for item in draft.items.values() if not item.deletion_requested), names)
+    for claim in draft.claims.values():
+        is_copy = derivation_of(claim) is INCLUDED and is_active(claim)
+        if is_copy and claim.spec.name in names:
+            remaining[claim.spec.name].add(claim.spec.type)
     held = set()
     for item in deletions:
         if _awaits_copy(item.type, included[item.name], remaining[item.name]):
@@ -102,7 +108,7 @@ def _may_wait_for_copy(draft: Draft, item: UnitRecordSet) -> bool:
 def _awaits_copy(deleted: RecordType, included: set[RecordType], remaining: set[RecordType]) -> bool:
     """Return whether an included record set will take the place of a deleted one. The arguments are types at one name."""
     for original in included:
-        # One of the remaining items is either the copy, or another override that still hides the original.
+        # What remains is either the copy, or another override that still hides the original.
         is_settled = any(overrides(each, original) for each in remaining)
         if can_replace(original, deleted) and not is_settled:
             return True
