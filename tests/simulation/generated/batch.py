@@ -89,7 +89,7 @@ def _warm_up() -> None:
 
 def _has_outcome(pool: Pool, seed: int, outcome: str, steps: list[int]) -> bool:
     has_outcome = outcome in pool.apply(_run, (seed, steps)).outcomes
-    print(f"  {len(steps)} steps: {'found' if has_outcome else 'not found'}", flush=True)
+    print(f"  {'found' if has_outcome else 'not found'} with --steps={','.join(map(str, steps))}", flush=True)
     return has_outcome
 
 
@@ -102,6 +102,5 @@ def _run(seed: int, steps: Sequence[int]) -> Report:
 
 
 def _replay(seed: int, steps: Sequence[int]) -> str:
-    is_prefix = tuple(steps) == STEP_NUMBERS[: len(steps)] and len(steps) > 0
-    selection = "" if is_prefix else f" --steps={','.join(map(str, steps))}"
+    selection = "" if tuple(steps) == STEP_NUMBERS else f" --steps={','.join(map(str, steps))}"
     return f"{sys.orig_argv[0]} -m tests.simulation --seed {seed}{selection} --reduce none --verbose"

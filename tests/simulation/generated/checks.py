@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from dataclasses import replace
 from typing import Final
 
 import dns.flags
@@ -174,7 +175,10 @@ class Checker:
         elif str(probe) not in self.muted:
             promise = self._model.broken_promise(probe, answer)
             message = f"{server} answers {_show({answer})}, and not {_show(possible)}"
-            self._report(_finding_of(probe, promise, message, is_missing=not answer))
+            intruders = frozenset(
+                self._model.refused_values[each] for each in answer if each in self._model.refused_values
+            )
+            self._report(replace(_finding_of(probe, promise, message, is_missing=not answer), intruders=intruders))
 
     def _servers_of(self, place: Place) -> list[str]:
         return [place.provider] if place.group is None else list(self._cluster.ready_servers(place.group))

@@ -72,10 +72,8 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
                 _take_step(run, dice.about(number), number)
             if not run.findings:
                 _finish(run, dice.about("end"))
-        except AssertionError as error:  # A wait has timed out.
-            run.report(Finding("everything_converges", "a wait", str(error)))
         except Exception:  # noqa: BLE001 - the transcript shows how it came to that
-            run.report(Finding("nothing_crashes", "a step", traceback.format_exc(limit=5, chain=False)))
+            run.report(Finding("step_can_be_taken", "a step", traceback.format_exc(limit=5, chain=False)))
         finally:
             run.checker.stop()
         _collect_other_findings(run)

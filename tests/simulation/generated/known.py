@@ -12,6 +12,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from tests.simulation.generated.findings import Finding
+from tests.simulation.generated.installation import LOGIN
+from tests.simulation.site import ANCHOR, OUTSIDER
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,20 +52,21 @@ def _after(finding: Finding, event: str) -> bool:
 def child_hides_names_of_its_parent(finding: Finding) -> bool:
     """A new child zone takes the parent's records below its domain offline."""
     is_covered = finding.record is not None and finding.record.label.endswith(".lab")
-    return is_covered and _after(finding, "child created")
+    return is_covered and finding.is_missing and _after(finding, "child created")
 
 
 @_known(seed=65, steps=[1])
 def child_answers_before_its_parent_has_the_cut(finding: Finding) -> bool:
     """A name server answers from a hosted child while the signed parent proves that it does not exist."""
-    is_coming_or_going = bool(finding.zones) and bool(finding.zones[0].events & {"created", "deleted"})
-    return finding.kind == "cut" and is_coming_or_going
+    if finding.kind != "cut" or finding.promise != "signed_zone_validates":
+        return False
+    return finding.zones[0].exists.is_changing
 
 
 @_known(seed=8, steps=[])
 def view_refuses_delegation_of_a_tenant(finding: Finding) -> bool:
     """A view without grants of its own does not delegate a child that the included Zone has allowed."""
-    if finding.kind != "delegation" or finding.promise != "everything_converges":
+    if finding.kind != "delegation" or finding.promise != "everything_converges" or not finding.is_missing:
         return False
     child, parent = finding.zones
     return parent.included is not None and child.namespace != parent.namespace
@@ -150,4 +153,10 @@ def refused_record_blocks_move(finding: Finding) -> bool:
 @_known(seed=26, steps=[8, 9])
 def tenant_takes_name_during_undelete(finding: Finding) -> bool:
     """A RecordSet that was refused as a conflict gets the name while its zone is deleted and brought back."""
-    return finding.promise == "name_keeps_its_tenant" and _after(finding, "undeleting")
+    is_granted_name = finding.subject.removeprefix("_acme-challenge.").startswith(
+        (f"{ANCHOR}.", f"{LOGIN}.", "apps.", "second.")
+    )
+    has_grant = OUTSIDER not in finding.intruders
+    return (
+        finding.promise == "name_keeps_its_tenant" and is_granted_name and has_grant and _after(finding, "undeleting")
+    )

@@ -298,6 +298,8 @@ class Run:
             self.world.sleep(QUIET_S if is_converged else interval_s)
             interval_s = min(2 * interval_s, 30.0)
         self.model.settle()
+        # The known gap in a parent's proofs must have closed by now.
+        self.checker.muted -= {f"zone cut of {each}" for each in self.model.zones}
         self.note("  settled")
 
     def _unacknowledged_edits(self) -> Iterator[Finding]:
@@ -326,7 +328,7 @@ class Run:
         for each in objects:
             conditions = each.get("status", {}).get("conditions", ())
             for found in (one for one in conditions if one["status"] != "True" and one["type"] != "Delegated"):
-                problems.append(f"{each['kind']} {each['metadata']['name']}: {found['reason']}: {found['message']}")
+                problems.append(f"{each['kind']} {each['metadata']['name']}: {found['type']}: {found['message']}")
         return problems
 
     def is_blocked(self, zone: Zone) -> bool:

@@ -119,7 +119,7 @@ def _finish(run: Run, dice: Dice, zone: Zone) -> bool:
         # With other tenants' records, `--force` is documented to take them over.
         has_guests = any(each.author != zone.namespace for each in zone.records.values())
         options.append("--force")
-        if has_guests or run.zone_command(old, "zone move", *options, "--dry-run").code != 0:
+        if has_guests:
             return False
     _expect_new_place(run, zone, successor.place)
     interruption = edits.draw_interruption(run, dice, edits.editable(run, [zone]), 20)
