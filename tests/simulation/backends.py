@@ -50,6 +50,10 @@ class Route53Backend(Route53Driver):
     def class_spec(self, policy: str) -> Object:
         return super().class_spec(policy) | {"identityRef": {"name": self.name}}
 
+    def changes(self) -> dict[str, bool]:
+        """Return the ID of each change, and whether a client has been told that it is INSYNC."""
+        return {each.id: each.polls < 0 for each in self._aws.route53.changes.values()}
+
     def on_listing(self, callback: Callable[[], None]) -> AbstractContextManager[object]:
         """Call `callback` before each listing of records within a block, in the fake's thread."""
         list_record_sets = self._aws.route53.list_record_sets

@@ -243,16 +243,18 @@ class Checker:
                 found = self._lookup(server, probe.domain, probe.name, "NS")
                 has_other_servers = wanted != DELEGATED and _absolute(found) != _absolute(wanted)
                 inner = [each for each in _absolute(found) if _is_within(each, child.domain)]
-                lacks_glue = not all(self._has_glue(server, probe.domain, each) for each in inner)
-                if has_other_servers or lacks_glue:
-                    message = f"{server} refers to {_show({found})}, and must refer to {_show({wanted})} with glue"
+                glue = {each: self._glue(server, probe.domain, each) for each in inner}
+                addresses = {each: self._lookup(child_server, child.domain, each, "A") for each in inner}
+                if has_other_servers or glue != addresses:
+                    message = f"{server} refers to {_show({found})} {glue}, and not to {_show({wanted})} {addresses}"
                     yield Finding("everything_converges", str(probe), message, probe.zones, probe.kind)
 
-    def _has_glue(self, server: str, domain: str, name: str) -> bool:
+    def _glue(self, server: str, domain: str, name: str) -> Answer:
         if server not in NAME_SERVERS:
-            return any(each[:2] == (name, "A") for each in self._contents[server][domain])
+            return frozenset(each[3] for each in self._contents[server][domain] if each[:2] == (name, "A"))
         reply = self._cluster.query(server, name, "A")
-        return any(each.rdtype == RdataType.A for each in (*reply.answer, *reply.additional))
+        rrsets = [each for each in (*reply.answer, *reply.additional) if each.name == reply.question[0].name]
+        return frozenset(str(rdata) for each in rrsets if each.rdtype == RdataType.A for rdata in each)
 
     # DNSSEC
 

@@ -19,7 +19,7 @@ from tests.simulation.cluster import (
     Object,
 )
 from tests.simulation.generated.dice import Dice
-from tests.simulation.generated.model import Model, Place, Record, Zone
+from tests.simulation.generated.model import Model, Place, Record, Switch, Zone
 from tests.simulation.paths import SOURCES
 from tests.simulation.site import ANCHOR, FOREIGN, GRANTED_NAMES, HOSTED, PLATFORM, RIVAL, SHOP, TTL, Change, View
 from tests.simulation.world import LOOPBACK
@@ -159,6 +159,8 @@ class _Drawing:
             view.features.add("wildcard")
             wildcard = view.add(Record(view, "*.wild", PLATFORM, "manifest", is_pinned=True))
             view.add(Record(view, WILDCARD_NAME, PLATFORM, "wildcard", follows=wildcard))
+            below = view.add(Record(view, f"any.{WILDCARD_NAME}", PLATFORM, "wildcard", follows=wildcard))
+            below.is_admitted = Switch(True, is_changing=True, can_flicker=True)
             public.add(Record(public, f"_acme-challenge.{WILDCARD_NAME}", PLATFORM, "manifest", "TXT"))
         if dice.chance("later", 0.15):
             self._later.append(view)

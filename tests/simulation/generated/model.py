@@ -37,17 +37,19 @@ class Switch:
     Attributes:
         target: The state in the end, or None if the documentation allows both.
         is_changing: Whether some servers may still have another state.
+        can_flicker: Whether the documentation allows the other state for a moment, at any time.
     """
 
     target: bool | None
     is_changing: bool = False
+    can_flicker: bool = False
 
     def turn(self, target: bool | None) -> None:
         self.target = target
         self.is_changing = True
 
     def settle(self) -> None:
-        self.is_changing = self.target is None
+        self.is_changing = self.target is None or self.can_flicker
 
 
 @dataclass
@@ -95,6 +97,7 @@ class Record:
         is_frozen: Its author has lost the right to change it.
         is_abandoned: A known fault has left it with another value, so it is neither edited nor checked.
         is_admitted: Off while it is evicted.
+        has_pointer: Off while its author wants no PTR record for it.
         follows: The record whose answers it has, as an alias or through a wildcard.
     """
 
@@ -108,6 +111,7 @@ class Record:
     is_abandoned: bool = False
     history: History = field(default_factory=History)
     is_admitted: Switch = field(default_factory=lambda: Switch(True))
+    has_pointer: Switch = field(default_factory=lambda: Switch(True))
     follows: Record | None = None
 
     def __str__(self) -> str:
@@ -304,6 +308,7 @@ class Model:
         for record in self.records:
             record.history.settle()
             record.is_admitted.settle()
+            record.has_pointer.settle()
 
     # Judging answers
 
@@ -374,7 +379,7 @@ class Model:
         for record in zone.records.values():
             if record.follows or record.label.startswith("*"):
                 continue
-            switches = (*_layer_of(record).switches, reverse.exists, zone.has_pointers)
+            switches = (*_layer_of(record).switches, reverse.exists, zone.has_pointers, record.has_pointer)
             for address in sorted({value for each in record.history.versions for value in each.answer}):
                 if record.type == "A" and address.startswith(REVERSE_PREFIX):
                     layer = Layer(record.history, switches, (address, record.name))

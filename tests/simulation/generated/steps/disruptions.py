@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from tests.simulation import faults
+from tests.simulation.backends import Route53Backend
 from tests.simulation.cluster import API, GATEWAY, MANAGERS, NAME_SERVERS
 from tests.simulation.generated.dice import Dice
 from tests.simulation.generated.findings import Finding
@@ -111,6 +112,24 @@ def edit_at_provider(run: Run, dice: Dice) -> None:
     run.note(f"  set {record} to {set(stray) or 'nothing'} at the provider")
     run.cluster.backends[record.zone.place.provider].set_addresses(record.zone.domain, record.name, *stray)
     run.settle()
+
+
+@step(1.5, "record set")
+def wait_for_route53(run: Run, dice: Dice) -> None:
+    """Route 53 lists a record at once, but its name servers have it only when the change is INSYNC."""
+    records = [each for each in edits.by_manifest(run) if each.zone.place.provider == "route53"]
+    record = dice.pick("record", records)
+    backend = run.cluster.backends["route53"]
+    assert isinstance(backend, Route53Backend)
+    edits.write(run, dice, record, edits.new_answer(run, record))  # It meets a fault that waits for the next write.
+    run.settle()
+    earlier = backend.changes()
+    version = record.history.propose(edits.new_answer(run, record))
+    version.is_acknowledged = run.command("record", "set", *edits.target_of(record), *version.answer).code == 0
+    has_waited = any(is_in_sync for change, is_in_sync in backend.changes().items() if change not in earlier)
+    if version.is_acknowledged and not has_waited:
+        message = "`record set` has succeeded while the change is PENDING"
+        run.report(Finding("command_does_what_it_says", f"change of {record}", message, (record.zone,)))
 
 
 @step(1.5)

@@ -153,7 +153,7 @@ def run_record_command(run: Run, dice: Dice, record: Record, answer: Answer, *ar
         )
 
 
-def _target(record: Record) -> list[str]:
+def target_of(record: Record) -> list[str]:
     zone = record.zone
     return [record.name, record.type, "--zone", f"{zone.namespace}/{zone.name}", "-n", record.author, *_WAIT]
 
@@ -170,18 +170,18 @@ def edit_with_command(run: Run, dice: Dice) -> None:
     is_published = history.is_certain and bool(history.latest)
     if verb == "add" and is_published:
         added = new_answer(run, record)
-        run_record_command(run, dice, record, history.latest | added, "record", "add", *_target(record), *added)
+        run_record_command(run, dice, record, history.latest | added, "record", "add", *target_of(record), *added)
     elif verb in ("delete", "disable") and is_published and not record.is_pinned:
         if verb == "disable":
-            run_record_command(run, dice, record, ABSENT, "record", "set", *_target(record), "--disable")
+            run_record_command(run, dice, record, ABSENT, "record", "set", *target_of(record), "--disable")
             run.world.sleep(dice.pick("disabled for", (0.0, 3.0)))
-        run_record_command(run, dice, record, ABSENT, "record", "delete", *_target(record))
+        run_record_command(run, dice, record, ABSENT, "record", "delete", *target_of(record))
         if verb == "disable" and not history.is_certain:
             run.calm_down()  # A later manifest would not enable the RecordSet again.
             write(run, dice, record, ABSENT)
     else:
         answer = new_answer(run, record)
-        run_record_command(run, dice, record, answer, "record", "set", *_target(record), *answer, "--ttl", str(TTL))
+        run_record_command(run, dice, record, answer, "record", "set", *target_of(record), *answer, "--ttl", str(TTL))
 
 
 @step(2, "record set")
@@ -190,7 +190,7 @@ def change_ttl(run: Run, dice: Dice) -> None:
     record = dice.pick("record", (each for each in _in_writable_zones(run) if "move" not in each.zone.features))
     run.settle()
     ttl_s = dice.pick("TTL", (120, 240))
-    if not record.history.latest or run.command("record", "set", *_target(record), "--ttl", str(ttl_s)).code != 0:
+    if not record.history.latest or run.command("record", "set", *target_of(record), "--ttl", str(ttl_s)).code != 0:
         return
     run.settle()
     for probe in run.model.probes():
@@ -258,11 +258,12 @@ def import_record(run: Run, dice: Dice) -> None:
 
 @step(3, "zone confirm")
 def change_many_records(run: Run, dice: Dice) -> None:
-    """The change guard must hold back all of the edits until they are confirmed."""
+    """The change guard must hold back all of the edits or deletions until they are confirmed."""
     zone = dice.pick("zone", (each for each in run.open_zones if "guard" in each.features and each not in run.moves))
     run.settle()
     records = [zone.records[f"bulk-{number}", "A"] for number in range(BULK_RECORDS)]
-    answers = [new_answer(run, each) for each in records]
+    is_deletion = dice.chance("deletion", 0.4)
+    answers = [ABSENT if is_deletion else new_answer(run, each) for each in records]
     for record, answer in zip(records, answers, strict=True):
         send(run, dice, record, answer)
     run.world.sleep(15.0)
@@ -270,6 +271,10 @@ def change_many_records(run: Run, dice: Dice) -> None:
         record.history.declare(answer)
     if run.zone_command(zone, "zone confirm", "--yes", interruption=draw_interruption(run, dice, [], 1)).code == 0:
         run.expect_done("zone confirm", run.probes_of(zone, *records))
+    if is_deletion:
+        run.settle()
+        for record in records:
+            write(run, dice, record, new_answer(run, record))
 
 
 # Health checks

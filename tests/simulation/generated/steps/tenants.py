@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -20,6 +21,8 @@ from tests.simulation.paths import PATHS
 from tests.simulation.promises import adopt_foreign_zone
 from tests.simulation.site import ANCHOR, FOREIGN, FOREIGN_ADDRESS, OUTSIDER, PLATFORM, RIVAL, SHOP, Change, Site, View
 
+KEY_CACHE_S: Final = 65.0
+"""How long a gateway can take to accept a secret that it has not seen."""
 _WITHOUT_A_GRANT: Final = ((OUTSIDER, ANCHOR, "A"), (OUTSIDER, "free", "A"), (OUTSIDER, "prod", "NS"))
 _BEYOND_THE_GRANT: Final = (
     (RIVAL, ANCHOR, "A"),
@@ -140,6 +143,26 @@ def attack_with_zone(run: Run, dice: Dice) -> None:
     run.note(f"  attack with a Zone for {domain} and {change}")
     with suppress(KubeError):
         run.cluster.apply(view.zone_class(), view.zone(), view.record_set(change))
+
+
+@step(2)
+def use_revoked_key(run: Run, dice: Dice) -> None:
+    """A key stops working as soon as its secret is replaced or its scope no longer has the name."""
+    dynamic = [each for each in edits.editable(run) if each.writer == "key" and "move" not in each.zone.features]
+    record = dice.pick("record", dynamic)
+    run.calm_down()
+    edits.write(run, dice, record, edits.new_answer(run, record))
+    secret, key = PATHS["update"].objects(Site.of(run.view(record.zone)), Change(record.author, record.label, ""))
+    if dice.chance("secret", 0.6):
+        run.note("  replace the secret")
+        run.cluster.patch(secret, {"data": dict.fromkeys(secret["data"], b64encode(b"x" * 32).decode())})
+    else:
+        run.note("  narrow the scope")
+        run.cluster.patch(key, {"spec": {"names": ["other"]}})
+    run.world.sleep(1.0)
+    edits.send(run, dice, record, frozenset({_refused_value(run, record.author, record.type)}))
+    run.cluster.apply(secret, key)
+    run.world.sleep(KEY_CACHE_S)
 
 
 @step(1)

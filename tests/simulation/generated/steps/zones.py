@@ -142,6 +142,8 @@ def _can_be_deleted(run: Run, zone: Zone) -> bool:
     is_moving = any(each in run.moves for each in (*run.model.views_of(zone), *_needed_by(zone)))
     # What is frozen cannot be created again.
     is_restricted = any("revoked" in each.events for each in (zone, *_needed_by(zone)))
+    if "renumbered" in zone.events:  # The model does not know that the addresses of the class return meanwhile.
+        return False
     is_ours = zone.place.provider != "external" and "secondary" not in zone.features
     has_children = has_children or "child waiting" in zone.events
     return is_ours and not has_children and not is_moving and not is_restricted
