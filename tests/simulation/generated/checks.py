@@ -213,6 +213,8 @@ class Checker:
         """A delegation that outlives its zone, even in a cache, lets someone else take the name."""
         now = self._cluster.world.now
         for child, times in self._referred_at.items():
+            if "move" in child.features:  # The delegation may have gone out of sight, as the model describes.
+                continue
             is_cached = any(each is None or now < each + TTL for each in times.values())
             servers = self._servers_of(child.place)
             is_served = any(self._name_servers_of(each, child) for each in servers)

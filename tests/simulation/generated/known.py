@@ -81,7 +81,7 @@ def move_deletes_pointers(finding: Finding) -> bool:
     return finding.kind == "pointer" and finding.is_missing and _after(finding, "moving")
 
 
-@_known(seed=65, steps=[3, 5])
+@_known(seed=69, steps=[26, 31])
 def move_serves_outdated_copy(finding: Finding) -> bool:
     """A move goes back to the value that a tenant had when it made the copy of its RecordSet."""
     record = finding.record

@@ -393,7 +393,8 @@ class Model:
             return
         for parent in self.views_of(child.parent):
             # A name server that has both zones answers from the child, so its delegation cannot be seen.
-            if parent.place == child.place and parent.place.group is not None:
+            may_have_child = parent.place == child.place or (parent.place == self.public and "moving" in child.events)
+            if may_have_child and parent.place.group is not None:
                 continue
             layer = Layer(_ALWAYS_DELEGATED, (parent.exists, child.exists, child.is_delegated))
             yield Probe("delegation", parent.place, parent.domain, child.domain, "NS", (layer,), (child, parent))
