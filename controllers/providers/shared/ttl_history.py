@@ -57,7 +57,7 @@ class TtlHistory(Model):
         """Add (address, TTL) pairs that are no longer served. Entries over the limit are merged into ANY_ADDRESS."""
         now_s = int(now.timestamp())
         expiries = {address: each for address, each in self.expiries.items() if each.until_s > now_s}
-        for address, ttl_s in replaced:
+        for address, ttl_s in sorted(replaced):  # The stored text must not depend on the order of a set.
             expiries[address] = Expiry(ttl_s, now_s + ttl_s + ROLLOUT_MARGIN_S).merge(expiries.get(address, Expiry()))
         for address in sorted(expiries.keys() - {ANY_ADDRESS}, key=lambda each: expiries[each].until_s)[
             :-MAX_ADDRESSES
