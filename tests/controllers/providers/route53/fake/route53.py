@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import itertools
-import secrets
 import string
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from random import Random
 from typing import Any
 
 from kube.timestamp import utc_now
@@ -44,6 +43,7 @@ class Route53:
         self.changes: dict[str, Change] = {}
         self.polls_until_insync = 1
         self.page_limit = MAX_PAGE_ITEMS
+        self._ids = Random(0)  # A simulation must get the same IDs in every run.
         self._references: set[tuple[str, str]] = set()
 
     def zone(self, account: str, zone_id: str) -> HostedZone:
@@ -63,7 +63,7 @@ class Route53:
             message = f"A conflicting domain already exists: {format_name(labels)} is reserved by AWS"
             raise AwsError("ConflictingDomainExists", message, 400)
         config = request.get("HostedZoneConfig", {})
-        zone_id = f"Z{''.join(secrets.choice(ALPHABET) for _ in range(20))}"
+        zone_id = self._new_id("Z")
         private = "VPC" in request
         zone = HostedZone(zone_id, labels, account, reference, config.get("Comment", ""), private)
         self.zones[zone_id] = zone
@@ -165,14 +165,13 @@ class Route53:
     def _zones_in(self, account: str) -> Iterator[HostedZone]:
         return (zone for zone in self.zones.values() if zone.account == account)
 
+    def _new_id(self, prefix: str) -> str:
+        return prefix + "".join(self._ids.choices(ALPHABET, k=20))
+
     def _new_change(self) -> Change:
-        change_id = next(each for each in map(_change_id, itertools.count()) if each not in self.changes)
+        change_id = self._new_id("C")
         change = self.changes[change_id] = Change(change_id, self.polls_until_insync)
         return change
-
-
-def _change_id(_: int) -> str:
-    return f"C{''.join(secrets.choice(ALPHABET) for _ in range(20))}"
 
 
 def _zone_name(text: str) -> Labels:
