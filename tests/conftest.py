@@ -142,7 +142,9 @@ def pytest_xdist_auto_num_workers() -> int:
 
 
 def pytest_runtest_setup() -> None:
-    if structlog.is_configured():
+    # `structlog.is_configured()` would not do: it is also true once a simulated world has put the defaults back.
+    has_default_logger = isinstance(structlog.get_config()["logger_factory"], structlog.PrintLoggerFactory)
+    if not has_default_logger:
         return
     # Log plain tracebacks, as the product does. The default renders source code and locals, which is very slow.
     renderer = structlog.dev.ConsoleRenderer(colors=False, exception_formatter=structlog.dev.plain_traceback)
