@@ -140,6 +140,10 @@ class CloudDriver(SharedZoneDriver):
         """Create a zone out of band and return the `spec.adoption` for it."""
 
     @abstractmethod
+    def zone_adoption(self, domain: str) -> Object:
+        """Return the `spec.adoption` for a zone that exists."""
+
+    @abstractmethod
     def delete_zone(self, domain: str) -> None: ...
 
     def has_zone(self, domain: str) -> bool:
@@ -181,7 +185,10 @@ class Route53Driver(CloudDriver):
         request = {"Name": domain, "CallerReference": domain, "HostedZoneConfig": {}}
         with self._aws.lock:
             self._aws.route53.create_hosted_zone(route53.ACCOUNT, request)
-            return {"hostedZoneId": self._zone(domain).id}
+            return self.zone_adoption(domain)
+
+    def zone_adoption(self, domain: str) -> Object:
+        return {"hostedZoneId": self._zone(domain).id}
 
     def delete_zone(self, domain: str) -> None:
         with self._aws.lock:
@@ -259,6 +266,9 @@ class CloudflareDriver(CloudDriver):
     def create_zone(self, domain: str) -> Object:
         return {"zoneID": self._state.add_zone(self._account, domain, status="active")}
 
+    def zone_adoption(self, domain: str) -> Object:
+        return {"zoneID": self._zone_id(domain)}
+
     def delete_zone(self, domain: str) -> None:
         del self._state.zones[self._zone_id(domain)]
 
@@ -291,7 +301,8 @@ class CloudflareDriver(CloudDriver):
         original = self._state.batch
 
         def batch(token: Any, zone_id: str, body: Object) -> Object:
-            if any(each.get("content") == rejected for each in body.get("posts") or ()):
+            written = [each for verb in ("posts", "puts", "patches") for each in body.get(verb) or ()]
+            if any(each.get("content") == rejected for each in written):
                 raise ApiError(400, 9005, "Content for A record is invalid.")
             result = original(token, zone_id, body)
             after()

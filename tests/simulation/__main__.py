@@ -12,7 +12,12 @@ ENVIRONMENT = {"PYTHONHASHSEED": "0", "DNS_API_RESOLV_CONF": os.devnull}
 
 
 def parse_numbers(text: str) -> list[int]:
-    return [int(each) for each in text.split(",") if each]
+    """Parse a list such as `3,17,101-120`."""
+    numbers: list[int] = []
+    for each in filter(None, text.split(",")):
+        first, _, last = each.partition("-")
+        numbers += range(int(first), int(last or first) + 1)
+    return numbers
 
 
 def main() -> int:
@@ -20,7 +25,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=random.randrange(10**9), help="First seed. Default: a random one.")
     parser.add_argument("--count", type=int, default=1, help="Number of consecutive seeds to run.")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="Number of runs at a time.")
-    parser.add_argument("--steps", type=parse_numbers, help="Take only the steps with these numbers, such as 3,17.")
+    parser.add_argument("--steps", type=parse_numbers, help="Take only these steps, such as 3,17 or 101-200.")
     parser.add_argument("--verbose", action="store_true", help="Print the steps and the warnings in the log.")
     parser.add_argument(
         "--reduce",

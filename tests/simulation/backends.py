@@ -37,11 +37,18 @@ RFC2136_PORT, RFC2136_PROXY_PORT, WEBHOOK_PORT, EXTERNAL_PORT = 5301, 5302, 5303
 
 
 class Route53Backend(Route53Driver):
-    """boto3 blocks, so this fake is the only one on a real socket. The world stands still during each request."""
+    """boto3 blocks, so this fake is the only one on a real socket. The world stands still during each request.
+
+    Attributes:
+        before_write: Called once, before the next change of records is applied.
+    """
+
+    before_write: Callable[[], None] | None = None
 
     async def start(self, stack: AsyncExitStack) -> EnabledProvider:
         await super().start(stack)
         self._aws.route53.polls_until_insync = 1
+        self.on_write(self._begin_write)
         return enable_route53(Route53Config(endpoint_url=self._aws.url))
 
     def credentials(self) -> list[Object]:
@@ -49,6 +56,14 @@ class Route53Backend(Route53Driver):
 
     def class_spec(self, policy: str) -> Object:
         return super().class_spec(policy) | {"identityRef": {"name": self.name}}
+
+    def _begin_write(self) -> None:
+        hook, self.before_write = self.before_write, None
+        if hook is not None:
+            hook()
+
+    def limit_pages(self, record_sets: int) -> None:
+        self._aws.route53.page_limit = record_sets
 
     def changes(self) -> dict[str, bool]:
         """Return the ID of each change, and whether a client has been told that it is INSYNC."""

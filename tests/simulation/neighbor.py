@@ -14,7 +14,7 @@ from standalone.up.controllers import serve_conversions
 from tests.simulation.cluster import API, API_PORT, Cluster, _Api, _installed_data
 
 NEIGHBOR: Final = "neighbor"
-ADDRESS: Final = "10.0.2.1"
+ADDRESS: Final = "10.0.3.1"
 
 
 class Neighbor(Cluster):
@@ -55,3 +55,4 @@ def run_neighbor(first: Cluster) -> Iterator[Neighbor]:
         yield neighbor
     finally:
         neighbor.stop()
+        shutil.rmtree(neighbor.folder)

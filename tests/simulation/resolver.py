@@ -140,6 +140,8 @@ def _verifies(
     origin: dns.name.Name,
     key: dns.rdata.Rdata,
 ) -> bool:
+    if name.is_wild():  # A higher wildcard can match such a name, which dnspython accepts only for ordinary names.
+        name = dns.name.from_text("any", name.parent())
     rrset = dns.rrset.from_rdata_list(name, 0, rdatas)
     keys = dns.rrset.from_rdata(origin, 0, key)
     try:
@@ -155,7 +157,10 @@ def _records_of(reply: dns.message.Message, origin: dns.name.Name) -> Iterator[S
     is_from_other_zone = any(each.rdtype == RdataType.SOA and each.name != origin for each in section)
     if is_from_other_zone:
         return
+    has_dname = any(each.rdtype == RdataType.DNAME for each in section)
     for rrset in section:
+        if has_dname and rrset.rdtype == RdataType.CNAME:
+            continue  # It is synthesized, and has no signature (RFC 6672 section 5.3.1).
         is_delegation = rrset.rdtype == RdataType.NS and rrset.name != origin
         if is_delegation or rrset.rdtype == RdataType.RRSIG:
             continue

@@ -133,7 +133,7 @@ class View:
 
     def answers(self, label: str, rdtype: str = "A") -> Answers:
         """Return what clients can get now. It is empty while no name server of the view is ready."""
-        name = f"{label}.{self.domain}"
+        name = f"{label}.{self.domain}".removeprefix("@.")
         if self.provider != HOSTED:
             return only(*(text for _, text in self.cluster.backends[self.provider].lookup(self.domain, name, rdtype)))
         return {self.answer_of(server, name, rdtype) for server in self.cluster.ready_servers(self.group)}

@@ -6,12 +6,16 @@ import hashlib
 import traceback
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final
 
 from tests.simulation import faults
 from tests.simulation.cluster import Cluster, run_cluster
+from tests.simulation.exact import generator as exact
+from tests.simulation.exact.installation import draw_installation as draw_exact_installation
+from tests.simulation.exact.run import BrokenPromiseError
+from tests.simulation.exact.run import Run as ExactRun
 from tests.simulation.generated import coverage
 from tests.simulation.generated.checks import REGISTRY
 from tests.simulation.generated.dice import Dice, NoCandidateError
@@ -24,7 +28,9 @@ from tests.simulation.promises import delete_all_zones
 from tests.simulation.site import create_namespaces, wait_until_programmed
 from tests.simulation.web_servers import WEB_ADDRESSES, start_web_server
 
-STEP_NUMBERS: Final = tuple(range(1, 41))
+OVERLAPPING_STEPS: Final = range(1, 41)
+EXACT_STEPS: Final = range(101, 201)
+STEP_NUMBERS: Final = (*OVERLAPPING_STEPS, *EXACT_STEPS)
 _LAST_STEP: Final = 250
 """The number of the steps that end every run."""
 
@@ -56,7 +62,61 @@ class Report:
 
 
 def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
-    """Draw an installation, and take the steps with these numbers."""
+    """Take the steps with these numbers. Each of the two parts of a run draws an installation of its own."""
+    overlapping = [each for each in numbers if each not in EXACT_STEPS]
+    one_by_one = [each for each in numbers if each in EXACT_STEPS]
+    if not one_by_one:
+        return _run_overlapping(seed, overlapping)
+    if not overlapping:
+        return _run_exact(seed, one_by_one)
+    first = _run_overlapping(seed, overlapping)
+    if first.findings:
+        return first
+    second = _run_exact(seed, one_by_one)
+    return replace(
+        first,
+        findings=second.findings,
+        steps=second.steps if second.findings else [*first.steps, *second.steps],
+        transcript=[*first.transcript, *second.transcript],
+        digest=_digest([first.digest.encode(), second.digest.encode()]),
+        writes=first.writes + second.writes,
+    )
+
+
+def _run_exact(seed: int, numbers: Sequence[int]) -> Report:
+    dice = Dice(str(seed)).about("exact")
+    installation = draw_exact_installation(dice.about("installation"))
+    with run_cluster(installation.features, seed) as cluster:
+        writes = _trace_writes(cluster)
+        run = ExactRun(cluster, installation)
+        taken: list[int] = []
+        findings = []
+        try:
+            with run.cleanup:
+                exact.set_up(run, dice.about("set-up"))
+                for number in numbers:
+                    taken.append(number)
+                    exact.take_step(run, dice.about(number), number)
+        except BrokenPromiseError as error:
+            findings.append(str(error))
+        except Exception:  # noqa: BLE001 - the transcript shows how it came to that
+            findings.append(f"step_can_be_taken: {traceback.format_exc(limit=-5, chain=False)}")
+        transcript = _with_log(run.transcript, cluster)
+        # A failure of the set-up is repeated with the first step.
+        steps = taken or list(numbers[:1])
+        return Report(findings, set(), steps, set(), set(), transcript, _digest(writes), len(writes))
+
+
+def _with_log(transcript: list[str], cluster: Cluster) -> list[str]:
+    log = [str(each) for each in cluster.world.log if each.level != "info"]
+    return sorted([*transcript, *log], key=lambda line: float(line.partition(" ")[0]))
+
+
+def _digest(writes: list[bytes]) -> str:
+    return hashlib.sha256(b"\n".join(writes)).hexdigest()[:16]
+
+
+def _run_overlapping(seed: int, numbers: Sequence[int]) -> Report:
     dice = Dice(str(seed))
     installation = draw_installation(dice.about("installation"))
     with run_cluster(installation.features, seed) as cluster:
@@ -77,16 +137,14 @@ def run_seed(seed: int, numbers: Sequence[int] = STEP_NUMBERS) -> Report:
         finally:
             run.checker.stop()
         _collect_other_findings(run)
-        log = [str(each) for each in cluster.world.log if each.level != "info"]
-        transcript = sorted([*run.transcript, *log], key=lambda line: float(line.partition(" ")[0]))
         return Report(
             findings=[str(each) for each in run.findings],
             known=run.known,
             steps=taken,
             commands=run.commands,
             pairs=coverage.pairs_in(run.model),
-            transcript=transcript,
-            digest=hashlib.sha256(b"\n".join(writes)).hexdigest()[:16],
+            transcript=_with_log(run.transcript, cluster),
+            digest=_digest(writes),
             writes=len(writes),
         )
 

@@ -1,0 +1,117 @@
+"""Draws the zones of a run, and the few names that its steps compete for."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from tests.simulation.cluster import INTERNAL_GROUP, Features
+from tests.simulation.exact.content import APEX
+from tests.simulation.exact.model import ADDRESS_PREFIX, CHILD, HOSTED, Delegation, Model, Zone
+from tests.simulation.exact.tenancy import ACME, Grant
+from tests.simulation.generated.dice import Dice
+from tests.simulation.site import RIVAL, SHOP
+
+CAPPED: Final = "capped"
+TENANTS: Final = (SHOP, RIVAL, CAPPED, ACME)
+DOMAIN: Final = "main.test"
+ADDRESSES: Final = tuple(f"{ADDRESS_PREFIX}{number}" for number in range(1, 9))
+"""They are few, so that names share them."""
+SOURCE_NAMES: Final = ("web-1", "web-2")
+SOURCE_KINDS: Final = ("ingress", "service", "gateway")
+
+_HOST: Final = ("A", "AAAA", "CNAME", "TXT", "MX", "HTTPS")
+_NEIGHBORHOODS: Final = {
+    "hostname": {
+        "www": _HOST,
+        "_acme-challenge.www": ("TXT", "CNAME"),
+        "_8443._https.www": ("HTTPS",),
+        "x.www": ("A",),
+    },
+    "subtree": {"shop": ("A", "NS"), "api.shop": _HOST, "*.shop": ("A", "CNAME"), "_acme-challenge.shop": ("TXT",)},
+    "deep": {"deep": ("NS", "TXT"), "y.deep": ("NS", "DNAME"), "x.y.deep": ("A", "TXT"), "w.x.y.deep": ("A",)},
+    "top": {APEX: ("A", "MX", "TXT", "CAA"), "*": ("A", "TXT"), "api": _HOST, "_sip._tcp": ("SRV",)},
+}
+"""Names that affect each other, with their types."""
+_ALL_TYPES: Final = (*_HOST, "NS", "DS", "DNAME", "SRV", "CAA")
+_PATTERNS: Final = (r"[a-z]+", r"shop|.*\.shop", r".*\.(www|deep)", r".*")
+
+
+@dataclass(frozen=True, slots=True)
+class Installation:
+    """`names` are those of the main zone, with their types. `options` are the other features that it uses."""
+
+    model: Model
+    features: Features
+    names: dict[str, tuple[str, ...]]
+    options: frozenset[str]
+
+    def describe(self) -> str:
+        zones = ", ".join(map(str, self.model.zones))
+        return f"{DOMAIN} at {self.model.main.provider}: {', '.join(sorted(self.options))}; zones {zones}"
+
+
+def draw_installation(dice: Dice) -> Installation:
+    remote = dice.pick("provider", ("route53", "cloudflare", "rfc2136", "webhook"))
+    main = Zone("main", DOMAIN, HOSTED if dice.chance("hosted", 0.5) else remote)
+    chances = {"view": 0.5, "reverse": 0.6, "child": 0.4, "keys": 0.4, "health": 0.4, "aliases": 0.5}
+    chances |= {"signed": 0.8} if main.provider == HOSTED else {"ownership": 0.5}
+    options = frozenset(name for name, chance in chances.items() if dice.chance(name, chance))
+    model = Model(main, [Zone(name, f"{name}.test") for name in ("front", "edge") if "aliases" in options])
+    if "view" in options:
+        model.view = Zone("internal", DOMAIN, group=INTERNAL_GROUP)
+        model.view.tenancy.grants = [Grant(RIVAL, ((r".*", ("A",)),))]
+    if "reverse" in options:
+        model.reverse = Zone("reverse", "0.18.198.in-addr.arpa")
+        # A Zone at another provider could be a private view if its domain has several.
+        is_main_selected = main.provider == HOSTED or model.view is None
+        model.forward = [main, *model.others] if is_main_selected else list(model.others)
+    if "child" in options:
+        model.delegation = draw_delegation(dice)
+        main.tenancy.children.add(CHILD)
+    if main.provider == HOSTED:
+        main.tenancy.name_servers.add("ns-main")
+    main.tenancy.replaces_in_one_step = main.provider != "webhook"
+    main.tenancy.grants = draw_grants(dice)
+    providers = () if main.provider == HOSTED else (main.provider,)
+    features = Features(providers, frozenset(SOURCE_KINDS), gateway="keys" in options)
+    return Installation(model, features, _draw_names(dice, main), options)
+
+
+def _draw_names(dice: Dice, main: Zone) -> dict[str, tuple[str, ...]]:
+    chosen = {dice.pick(f"neighborhood {number}", _NEIGHBORHOODS) for number in range(3)}
+    names = {name: types for each in sorted(chosen) for name, types in _NEIGHBORHOODS[each].items()}
+    usable = {name: _usable_types(main.provider, types) for name, types in names.items()}
+    return {name: types for name, types in usable.items() if types}
+
+
+def _usable_types(provider: str, types: tuple[str, ...]) -> tuple[str, ...]:
+    """Leave out the combinations for which a provider has rules of its own."""
+    if provider == HOSTED:
+        return types
+    if "NS" in types:
+        return ("NS",)
+    if provider == "cloudflare" and "CNAME" in types:  # It allows a CNAME beside any type but A and AAAA.
+        return ("A", "AAAA", "CNAME") if "A" in types else ("TXT",)
+    return tuple(each for each in types if each != "HTTPS")
+
+
+def draw_grants(dice: Dice) -> list[Grant]:
+    grants = [
+        Grant(ACME, ((r"_acme-challenge(\..*)?", ("TXT",)),)),
+        Grant(CAPPED, ((r".*", ("A", "TXT", "MX")),), limit=dice.pick("limit", (1, 2, 3))),
+    ]
+    for tenant in (SHOP, RIVAL):
+        rules = [(r"web-\d", ("A", "AAAA", "CNAME"))]
+        for number in range(2):
+            about = dice.about(tenant).about(number)
+            types = tuple(each for each in _ALL_TYPES if each == "A" or about.chance(each, 0.75))
+            rules.append((about.pick_weighted("pattern", dict.fromkeys(_PATTERNS, 1) | {r".*": 2}), types))
+        grants.append(Grant(tenant, tuple(rules)))
+    return grants
+
+
+def draw_delegation(dice: Dice) -> Delegation:
+    inner = (f"ns{dice.pick('name', (1, 2))}.{CHILD}.{DOMAIN}", dice.pick("address", ("192.0.2.53", "192.0.2.54")))
+    outer = ("ns.example.net", None)
+    return Delegation(dice.pick("TTL", (60, 70)), dice.pick("servers", ((inner,), (outer,), (inner, outer))))

@@ -1,0 +1,119 @@
+"""Builds the objects that declare the state of the model."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from controllers.apps.source.ingress import INGRESSES
+from tests.simulation.cluster import Cluster, Object
+from tests.simulation.exact.model import CHILD, Delegation, Source, Zone
+from tests.simulation.exact.tenancy import Claim, Eviction, Grant
+from tests.simulation.paths import PATHS, TARGET
+from tests.simulation.site import Change, Site, View
+from tests.simulation.web_servers import BACKUP, CHECK
+
+TEAM_LABEL: Final = "team"
+"""Grants select a namespace by this label."""
+_CHECK: Final = CHECK | {"intervalSeconds": 8, "failureThreshold": 2, "successThreshold": 2}
+_TTL_ANNOTATION: Final = "external-dns.alpha.kubernetes.io/ttl"
+
+
+def view_of(cluster: Cluster, zone: Zone) -> View:
+    return View(cluster, zone.name, zone.domain, zone.provider, zone.group)
+
+
+def namespace(name: str, *, is_labeled: bool = True) -> Object:
+    labels = {TEAM_LABEL: name if is_labeled else "none"}
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
+
+
+def grant(each: Grant) -> Object:
+    records = [{"name": {"pattern": pattern}, "types": list(types)} for pattern, types in each.rules]
+    entry: Object = {"namespaces": {"selector": {"matchLabels": {TEAM_LABEL: each.author}}}, "records": records}
+    if each.limit is not None:
+        entry["maxRecordSets"] = each.limit
+    return entry
+
+
+def eviction(each: Eviction) -> Object:
+    fields = {"namespace": each.author, "name": each.name, "type": each.type}
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def record_set(cluster: Cluster, zone: Zone, claim: Claim) -> Object:
+    manifest = view_of(cluster, zone).record_set(Change(claim.author, claim.name, "", claim.type))
+    declared, spec, values = claim.spec, manifest["spec"], sorted(claim.spec.values)
+    manifest["metadata"]["name"] = claim.object_name
+    if declared.pointer != "auto":
+        manifest["metadata"]["annotations"] = {"dns.appthrust.io/ptr": declared.pointer}
+    spec["ttl"] = declared.ttl_s
+    del spec[claim.type.lower()]
+    if claim.type in ("DNAME", "DS"):
+        spec["rdata"] = values
+    else:
+        spec[claim.type.lower()] = _body(claim.type, values)
+    if declared.is_disabled:
+        spec["disabled"] = True
+    if declared.alias is not None:
+        del spec["a"]
+        spec["options"] = {"alias": {"dnsName": declared.alias}}
+    if declared.is_checked:
+        spec["options"] = {"routing": {"healthCheck": _CHECK, "backup": [BACKUP]}}
+    if declared.drained is not None:
+        weights = {each: 0 if each == declared.drained else 10 for each in values}
+        members = [{"id": each.replace(".", "-"), "value": each, "weight": weight} for each, weight in weights.items()]
+        spec["options"] = {"routing": {"weighted": members}}
+    return manifest
+
+
+def _body(rdtype: str, values: list[str]) -> Object:
+    if rdtype in ("A", "AAAA"):
+        return {"addresses": values}
+    if rdtype == "TXT":
+        return {"values": values}
+    names = [each.removesuffix(".") for each in values]
+    if rdtype == "CNAME":
+        return {"target": names[0]}
+    if rdtype == "NS":
+        return {"nameServers": names}
+    fields = {
+        "MX": ("preference", "exchange"),
+        "SRV": ("priority", "weight", "port", "target"),
+        "CAA": ("flags", "tag", "value"),
+        "HTTPS": ("priority", "target"),
+        "PTR": ("target",),
+    }
+    rows = [[int(word) if word.isdigit() else word.strip('"') for word in each.split()] for each in names]
+    return {"records": [dict(zip(fields[rdtype], row, strict=True)) for row in rows]}
+
+
+def source_objects(cluster: Cluster, main: Zone, name: str, source: Source) -> list[Object]:
+    """Return the objects of a source. The first has the targets, and the last has the hostname."""
+    address = "192.0.2.99" if source.is_declared or source.type == "CNAME" else source.target
+    objects = PATHS[source.kind].objects(Site.of(view_of(cluster, main)), Change(source.author, source.name, address))
+    for each in objects:
+        each["metadata"] = {"annotations": {}, **each["metadata"], "name": name}
+    first, last = objects[0], objects[-1]
+    if first is not last:  # A route and its Gateway.
+        last["spec"]["parentRefs"][0]["name"] = name
+    if source.is_declared:
+        first["metadata"]["annotations"][TARGET] = source.target
+    elif source.type == "CNAME" and first is last:
+        first["status"] = {"loadBalancer": {"ingress": [{"hostname": source.target}]}}
+    elif source.type == "CNAME":
+        first["status"] = {"addresses": [{"type": "Hostname", "value": source.target}]}
+    if source.ttl_s is not None:
+        last["metadata"]["annotations"][_TTL_ANNOTATION] = str(source.ttl_s)
+    if source.is_internal:
+        assert first["kind"] == INGRESSES.kind
+        first["spec"]["ingressClassName"] = "internal"
+    return objects
+
+
+def child_objects(cluster: Cluster, main: Zone, delegation: Delegation) -> list[Object]:
+    """Return the ZoneClass and Zone of the child."""
+    child = View(cluster, CHILD, main.absolute(CHILD))
+    zone_class = child.zone_class()
+    servers = [{"name": name} | ({"addresses": [address]} if address else {}) for name, address in delegation.servers]
+    zone_class["spec"]["parameters"]["nameServers"] = servers
+    return [zone_class, child.zone(delegation={"ttl": delegation.ttl_s})]

@@ -1,0 +1,211 @@
+"""The state of one run. A step declares something, tells the model, and calls `check`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from copy import deepcopy
+from dataclasses import dataclass
+from typing import Final
+
+from kube.errors import KubeError
+from tests.simulation import faults
+from tests.simulation.cluster import Cluster, Object
+from tests.simulation.exact import manifests
+from tests.simulation.exact.checks import SERVERS, Observations, gaps
+from tests.simulation.exact.content import APEX, Key, Reply, ancestors
+from tests.simulation.exact.installation import Installation
+from tests.simulation.exact.model import HOSTED, Zone
+from tests.simulation.exact.registry import Registry
+from tests.simulation.exact.tenancy import Claim, Spec
+from tests.simulation.generated.dice import Dice
+from tests.simulation.monitors import Monitors
+from tests.simulation.world import Process
+
+QUIET_S: Final = 7.0
+"""How long a change is given at least. It exceeds the delay before the records of a source are deleted."""
+PROMPT_S: Final = 60.0
+"""How long a change may take without faults. It is far below any resync period, so a lost event is noticed."""
+RECOVERY_S: Final = 400.0
+"""How long it may take after a fault."""
+
+
+class BrokenPromiseError(Exception):
+    """Ends a run. Its message starts with the name of the promise."""
+
+
+class Run:
+    """One cluster and its model.
+
+    Attributes:
+        registry: The parent of the main zone, if that can be signed.
+        cleanup: What ends with the run.
+    """
+
+    def __init__(self, cluster: Cluster, installation: Installation) -> None:
+        self.cluster = cluster
+        self.world = cluster.world
+        self.installation = installation
+        self.model = installation.model
+        self.main = self.model.main
+        self.seen = Observations(cluster)
+        self.monitors = Monitors(cluster)
+        self.registry: Registry | None = None
+        self.web_servers: dict[str, Process] = {}
+        self.transcript: list[str] = []
+        self.cleanup = ExitStack()
+        self._number = 0
+        self._objects = 0
+        self._is_disturbed = False
+        self._bogus: list[str] = []
+        self._replies: dict[Zone, list[dict[Key, Reply]]] = {}
+
+    def begin_step(self, number: int, name: str) -> None:
+        self._number = number
+        self._objects = 0
+        self.note(f"step {number}: {name}")
+
+    def note(self, text: str) -> None:
+        self.transcript.append(f"{self.world.now:.3f} {text}")
+
+    # Declarations
+
+    def new_name(self) -> str:
+        """Return a name for an object. It stays the same when other steps are left out."""
+        self._objects += 1
+        return f"step-{self._number}-{self._objects}"
+
+    def ask_for(self, zone: Zone, name: str, rdtype: str) -> None:
+        """Watch a name from now on, with the names around it, in every view of its domain."""
+        names = [each for each in (name, *ancestors(name)) if each != APEX]
+        around = {(each, "A") for near in names for each in (near, f"z.{near.removeprefix('*.')}") if each != "z.*"}
+        for view in (each for each in self.model.zones if each.domain == zone.domain):
+            self.seen.questions.setdefault(view.name, {("z", "A")}).update(around, {(name, rdtype)})
+
+    def create(self, zone: Zone, author: str, key: Key, spec: Spec, **more: object) -> Claim:
+        """Create a RecordSet. `more` are other fields of its spec."""
+        claim = Claim(author, *key, spec, object_name=self.new_name())
+        self.ask_for(zone, *key)
+        zone.tenancy.claims.append(claim)
+        self.write(zone, claim, spec, **more)
+        return claim
+
+    def write(self, zone: Zone, claim: Claim, spec: Spec, **more: object) -> None:
+        claim.spec = spec
+        self.note(f"  set {claim} in {zone} to {spec}")
+        manifest = manifests.record_set(self.cluster, zone, claim)
+        manifest["spec"] |= more
+        self.send(self.cluster.apply, manifest)
+
+    def delete(self, zone: Zone, claim: Claim) -> None:
+        self.note(f"  delete {claim} in {zone}")
+        zone.tenancy.remove(claim)
+        self.send(self.cluster.delete, manifests.record_set(self.cluster, zone, claim))
+
+    def set_zone(self, zone: Zone, **spec: object) -> None:
+        self.note(f"  set {spec} in the Zone {zone}")
+        self.send(lambda each: self.cluster.patch(each, {"spec": spec}), manifests.view_of(self.cluster, zone).zone())
+
+    def set_class(self, zone: Zone, **spec: object) -> None:
+        self.note(f"  set {spec} in the ZoneClass {zone}")
+        manifest = manifests.view_of(self.cluster, zone).zone_class()
+        self.send(lambda each: self.cluster.patch(each, {"spec": spec}), manifest)
+
+    def send(self, request: Callable[[Object], None], manifest: Object) -> None:
+        """Send a request. If a fault makes it fail, send it again."""
+        try:
+            request(manifest)
+        except KubeError:
+            if not self._is_disturbed:
+                raise
+            self.world.sleep(faults.TAKEOVER_S)
+            request(manifest)
+
+    # Faults
+
+    @contextmanager
+    def disturbed(self, name: str) -> Iterator[None]:
+        """Allow the checks within a block the time to recover from a fault."""
+        self.note(f"  fault: {name}")
+        self._is_disturbed = True
+        yield
+        self.world.sleep(faults.TAKEOVER_S)
+        self.cluster.wait_until_healthy()
+        self.check()
+        self._is_disturbed = False
+
+    # Checks
+
+    def start_watching(self) -> None:
+        self.cluster.zone_listeners.append(self._on_zone_change)
+
+    def _on_zone_change(self, server: str, domain: str) -> None:
+        for zone in self.model.zones:
+            if zone.provider == HOSTED and (SERVERS[zone.group], zone.domain) == (server, domain):
+                self._replies.setdefault(zone, []).append(self.seen.replies(zone))
+
+    def on_provider_write(self) -> None:
+        self._replies.setdefault(self.main, []).append(self.seen.replies(self.main))
+
+    def report_bogus(self, problem: str) -> None:
+        self._bogus.append(f"at {self.world.now:.3f}, {problem}")
+
+    def check(self, *, allows_gaps: bool = False, within_s: float = PROMPT_S) -> None:
+        """Wait until every zone has the content that the declarations lead to. Raises BrokenPromiseError.
+
+        Unless `allows_gaps`, each name must have had its old or its new records since the last check.
+        """
+        deadline = self.world.now + max(within_s, RECOVERY_S if self._is_disturbed else 0.0)
+        self.world.sleep(QUIET_S)
+        while difference := self._first_difference():
+            if self.world.now > deadline:
+                raise BrokenPromiseError(f"change_has_its_exact_result: {difference}")
+            self.world.sleep(QUIET_S)
+        before = {zone: zone.content for zone in self.model.zones}
+        self.model.advance(self.seen)
+        replies, self._replies = self._replies, {}
+        for zone, seen in replies.items():
+            if not allows_gaps and (gap := next(gaps(zone, before[zone], seen), None)):
+                raise BrokenPromiseError(f"name_has_old_or_new_value: {gap}")
+        if self.registry is not None:
+            self.registry.validate()
+        if self._bogus:
+            raise BrokenPromiseError(f"signed_zone_validates: {self._bogus[0]}")
+        for each in self.monitors.violations:
+            raise BrokenPromiseError(f"{each.promise}: {each.message}")
+        if errors := self.world.logged_errors():
+            raise BrokenPromiseError(f"nothing_crashes: {errors}")
+
+    def _first_difference(self) -> str | None:
+        # The model adopts choices of the product, so it must not advance while that is still at work.
+        trial = deepcopy(self.model)
+        trial.advance(self.seen)
+        return next(self.seen.differences(trial), None)
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """One kind of step. `weight` is its relative frequency. One that `tolerates_faults` sometimes meets one."""
+
+    take: Callable[[Run, Dice], None]
+    weight: float
+    tolerates_faults: bool
+
+
+STEPS: Final[dict[str, Step]] = {}
+StepFunction = Callable[[Run, Dice], None]
+
+
+def step(weight: float, *, tolerates_faults: bool = False) -> Callable[[StepFunction], StepFunction]:
+    """Register a kind of step. It raises NoCandidateError, before it changes anything, if it does not apply."""
+
+    def register(take: StepFunction) -> StepFunction:
+        STEPS[take.__name__] = Step(take, weight, tolerates_faults)
+        return take
+
+    return register
+
+
+def require(condition: object, dice: Dice) -> None:
+    """Raise NoCandidateError unless the installation has what a step needs."""
+    dice.pick("requirement", [True] if condition else [])

@@ -1,0 +1,119 @@
+"""Ingresses, Services and routes share a few hostnames."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from tests.simulation.exact import manifests
+from tests.simulation.exact.installation import ADDRESSES, SOURCE_KINDS, SOURCE_NAMES
+from tests.simulation.exact.model import Source
+from tests.simulation.exact.run import Run, step
+from tests.simulation.exact.tenancy import OWNER
+from tests.simulation.generated.dice import Dice
+from tests.simulation.site import RIVAL, SHOP
+
+TARGET_GRACE_S: Final = 300.0
+"""How long the records stay when a load balancer loses its address."""
+
+
+def _draw_target(dice: Dice) -> str:
+    return dice.pick_weighted("target", dict.fromkeys(ADDRESSES, 1.0) | {"2001:db8::8": 1.5, "lb.example.net": 2.0})
+
+
+def _apply(run: Run, name: str, source: Source) -> None:
+    run.note(f"  set {name} to {source}")
+    run.model.sources[name] = source
+    for each in manifests.source_objects(run.cluster, run.main, name, source):
+        run.cluster.apply({field: value for field, value in each.items() if field != "status"})
+        if each["kind"] == "HTTPRoute":  # Its Gateway accepts each generation.
+            stored = run.cluster.get(each) or {}
+            each["status"]["parents"][0]["conditions"][0]["observedGeneration"] = stored["metadata"]["generation"]
+        run.cluster.apply({field: value for field, value in each.items() if field != "spec"}, subresource="status")
+
+
+def _delete(run: Run, name: str) -> None:
+    run.note(f"  delete {name}")
+    run.cluster.delete(*manifests.source_objects(run.cluster, run.main, name, run.model.sources.pop(name)))
+
+
+def _check(run: Run) -> None:
+    run.check(allows_gaps=run.main.provider == "webhook")
+
+
+@step(7)
+def create_source(run: Run, dice: Dice) -> None:
+    is_internal = run.model.view is not None and dice.chance("internal", 0.2)
+    source = Source(
+        author=OWNER if is_internal else dice.pick_weighted("author", {SHOP: 5, RIVAL: 1}),
+        kind="ingress" if is_internal else dice.pick("kind", SOURCE_KINDS),
+        name=dice.pick("name", SOURCE_NAMES),
+        target=_draw_target(dice),
+        ttl_s=dice.pick("TTL", (None, 60, 70)),
+        is_declared=dice.chance("declared", 0.2),
+        is_internal=is_internal,
+    )
+    _apply(run, run.new_name(), source)
+    _check(run)
+
+
+@step(6)
+def edit_source(run: Run, dice: Dice) -> None:
+    name = dice.pick("source", run.model.sources)
+    changes = {
+        "target": _draw_target(dice),
+        "name": dice.pick("name", SOURCE_NAMES),
+        "ttl_s": dice.pick("TTL", (60, 62)),
+    }
+    field = dice.pick_weighted("field", {"target": 3, "name": 1, "ttl_s": 1})
+    _apply(run, name, replace(run.model.sources[name], **{field: changes[field]}))  # type: ignore[arg-type]
+    _check(run)
+
+
+@step(5)
+def delete_source(run: Run, dice: Dice) -> None:
+    _delete(run, dice.pick("source", run.model.sources))
+    _check(run)
+
+
+def _sole_sources(run: Run) -> list[str]:
+    """Return the sources that do not share their hostname."""
+    names = [each.name for each in run.model.sources.values()]
+    return [name for name, each in run.model.sources.items() if names.count(each.name) == 1]
+
+
+@step(1.5)
+def replace_source(run: Run, dice: Dice) -> None:
+    """The old object goes first, as in a Helm upgrade, and the name keeps resolving."""
+    name = dice.pick("source", _sole_sources(run))
+    source = run.model.sources[name]
+    _delete(run, name)
+    run.world.sleep(2.0)
+    _apply(run, run.new_name(), source)
+    _check(run)
+
+
+@step(0.8)
+def lose_load_balancer(run: Run, dice: Dice) -> None:
+    """The records outlast a short loss of the address, but not a long one."""
+    sources = {name: run.model.sources[name] for name in _sole_sources(run)}
+    name = dice.pick("source", (name for name, each in sources.items() if not each.is_declared))
+    manifest = manifests.source_objects(run.cluster, run.main, name, sources[name])[0]
+    run.note(f"  {name} loses its address")
+    del manifest["spec"]
+    run.cluster.apply(manifest | {"status": {}}, subresource="status")
+    run.world.sleep(TARGET_GRACE_S - 30.0)
+    run.check(within_s=0.0)
+    run.world.sleep(30.0)
+    del run.model.sources[name]
+    run.check()
+    _apply(run, name, sources[name])
+    run.check()
+
+
+@step(1)
+def exclude_addresses(run: Run, _dice: Dice) -> None:
+    main = run.main
+    main.excluded_network = None if main.excluded_network else "198.18.0.0/30"
+    run.set_zone(main, sources=main.excluded_network and {"excludeNetworks": [main.excluded_network]})
+    _check(run)
