@@ -76,6 +76,8 @@ class Monitors:
         # With a health check or an alias, the answer need not be the declared addresses.
         if spec["type"] not in ("A", "AAAA") or spec.get("options", {}).keys() & {"routing", "alias"}:
             return
+        if spec.get("disabled") and self._has_twin(spec):
+            return
         self.programmed_checks += 1
         expected = only() if spec.get("disabled") else only(*spec[spec["type"].lower()]["addresses"])
         if view.provider == HOSTED:
@@ -87,6 +89,11 @@ class Monitors:
             message = f"{spec['name']} in {view.name} is Programmed as {expected}, but the answers are {answers}"
             path = "recordset" if view.provider == HOSTED else view.provider
             self.violations.append(Violation("programmed_is_true", path, message, view.name))
+
+    def _has_twin(self, spec: Object) -> bool:
+        """Return whether another RecordSet asks for the same name and type."""
+        specs = [each["spec"] for each in self._cluster.list(RECORD_SETS)]
+        return sum(all(each[field] == spec[field] for field in ("zoneRef", "name", "type")) for each in specs) > 1
 
 
 def _reports_programmed(record_set: Object) -> bool:

@@ -154,11 +154,15 @@ class Tenancy:
 
     def _admit_waiting(self, is_accepted: Callable[[Claim], bool]) -> None:
         for claim in self.claims:
-            if claim.published is not None:
+            if claim.published is not None or self._waits_for_leaving(claim):
                 continue
             verdict = self.verdict(claim)
             if verdict or (verdict is None and is_accepted(claim)):
                 self._publish(claim)
+
+    def _waits_for_leaving(self, claim: Claim) -> bool:
+        holders = {each.author for each in (*self.published, *self.leaving) if each.hostnames & claim.hostnames}
+        return bool(self.leaving and holders) and claim.author not in holders
 
     def _publish(self, claim: Claim) -> None:
         claim.published = replace(claim.spec, ttl_s=max(claim.spec.ttl_s, self.minimum_ttl_s))

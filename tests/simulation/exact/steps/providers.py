@@ -145,7 +145,9 @@ def be_rejected(run: Run, dice: Dice) -> None:
     """The old records stay when the provider rejects the new ones, and other changes go on."""
     _require_provider(run, dice)
     main, name = run.main, "rejected"
-    is_replacement = dice.chance("replacement", 0.5) and main.provider != "webhook"
+    # The documentation does not say which of the two RecordSets a view includes meanwhile.
+    can_replace = main.tenancy.replaces_in_one_step and run.model.view is None
+    is_replacement = can_replace and dice.chance("replacement", 0.7)
     old_key = (name, dice.pick("type", ("A", "CNAME")) if is_replacement else "A")
     old_spec = _OURS if old_key[1] == "A" else Spec(frozenset({"www.example.net."}), TTL)
     claim = run.create(main, OWNER, old_key, old_spec)
