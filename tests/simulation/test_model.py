@@ -76,9 +76,13 @@ def test_wrong_answers_are_traced_to_their_origin() -> None:
     assert model.broken_promise(example.probe(PUBLIC), ABSENT) == "name_has_old_or_new_value"
 
 
-@pytest.mark.parametrize("module", ["generated/model.py", "resolver.py"])
+MODELS = ("generated.model", "resolver", "exact.content", "exact.tenancy", "exact.model")
+
+
+@pytest.mark.parametrize("module", MODELS)
 def test_model_shares_no_code_with_the_product(module: str) -> None:
-    nodes = list(ast.walk(ast.parse((ROOT / "tests/simulation" / module).read_text())))
+    nodes = list(ast.walk(ast.parse((ROOT / "tests/simulation" / f"{module.replace('.', '/')}.py").read_text())))
     imported = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
     imported |= {node.module or "" for node in nodes if isinstance(node, ast.ImportFrom)}
+    imported -= {f"tests.simulation.{each}" for each in MODELS}
     assert not [name for name in imported if (ROOT / name.partition(".")[0]).is_dir()]

@@ -102,7 +102,7 @@ def draw_grants(dice: Dice) -> list[Grant]:
         Grant(CAPPED, ((r".*", ("A", "TXT", "MX")),), limit=dice.pick("limit", (1, 2, 3))),
     ]
     for tenant in (SHOP, RIVAL):
-        rules = [(r"web-\d", ("A", "AAAA", "CNAME"))]
+        rules: list[tuple[str, tuple[str, ...]]] = [(r"web-\d", ("A", "AAAA", "CNAME"))]
         for number in range(2):
             about = dice.about(tenant).about(number)
             types = tuple(each for each in _ALL_TYPES if each == "A" or about.chance(each, 0.75))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from typing import Final
 
 import dns.flags
@@ -18,12 +19,7 @@ from tests.simulation.generated.dice import Dice
 from tests.simulation.paths import PATHS
 from tests.simulation.site import RIVAL, SHOP, TTL, Change, Site, View
 
-_KEY_SCOPES: Final = {
-    "*": lambda _name: True,
-    "www": lambda name: name == "www",
-    "*.shop": lambda name: name.endswith(".shop"),
-    "_acme-challenge.*": lambda name: name.startswith("_acme-challenge."),
-}
+_KEY_SCOPES: Final = ("*", "www", "*.shop", "_acme-challenge.*")
 
 
 def _selector(namespace: str) -> Object:
@@ -183,7 +179,7 @@ def send_update(run: Run, dice: Dice) -> None:
     is_done = (path.remove if is_removal else path.publish)(site, change)
     run.note(f"  {'remove' if is_removal else 'send'} {change} by {path.name} in the scope {scope} {types}: {is_done}")
     spec = Spec(frozenset({value}), TTL)
-    if not is_done or not _KEY_SCOPES[scope](name) or rdtype not in types:
+    if not is_done or not fnmatchcase(name, scope) or rdtype not in types:
         pass  # Nothing may have changed.
     elif own is not None and is_removal:
         tenancy.remove(own)
