@@ -203,6 +203,7 @@ class Manager:
             zone_units=core.zone_units,
             units_of=partial(core.zone_units.by_index, ZONE_INDEX),
             recorder=self._recorder,
+            local_conversions=[each.local_endpoint for each in self._config.providers if each.local_endpoint],
         )
         return list(attach_apps(config, context))
 

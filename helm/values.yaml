@@ -4,7 +4,8 @@ providers:
     enabled: true
     endpoint:
       conversionAPI:
-        # Serve the API that converts load balancer hostnames to records. Requires webhook.service.enabled.
+        # Offer the conversion of endpoints to records as an APIService. Sources work without it. While no manager is ready, an
+        # APIService blocks the deletion of every namespace, so values-recommended.yaml turns it off for all providers.
         enabled: true
   cloudflare:
     # Enable the Cloudflare provider. This lets the manager get Secrets by name in all namespaces.
@@ -30,9 +31,15 @@ providers:
   external:
     # Observe zones that are edited outside dns-api. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false
+    endpoint:
+      conversionAPI:
+        enabled: true
   hosted:
     # Serve zones from the built-in name servers. Requires webhook.service.enabled and webhook.certManager.enabled.
     enabled: false
+    endpoint:
+      conversionAPI:
+        enabled: true
     # Secrets with the TSIG keys of secondary zones that the manager may read, by namespace. "*" allows all Secrets.
     # Example: {team-a: [example.com-tsig]}
     tsigSecrets: {}

@@ -119,7 +119,7 @@ def _is_conversion_enabled(registration: ProviderRegistration, values: Mapping[s
 
 def _conversion_options(registration: ProviderRegistration) -> Iterator[inspect.Parameter]:
     if registration.endpoint is not None:
-        text = f"Serve the endpoint conversion API for the {registration.title} provider when it is enabled."
+        text = f"Serve the endpoint conversion API of the {registration.title} provider. Sources work without it."
         yield _option(f"{registration.name}_{CONVERSION}", True, text)
 
 

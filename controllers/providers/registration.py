@@ -90,6 +90,8 @@ class EnabledProvider:
     attach: Callable[[ProviderContext], AttachedProvider]
     kinds: tuple[ExtensionKind, ...] = ()
     endpoint: EndpointConversion | None = None
+    local_endpoint: EndpointConversion | None = None
+    """Set instead of `endpoint` if the conversion API is switched off. The manager then converts in its own process."""
     name: str = ""
     """The name of its registration, which `ProviderRegistration.enable` fills in."""
 
@@ -183,4 +185,6 @@ class ProviderRegistration:
         if any(find_spec(name) is None for name in self.libraries):
             raise MissingLibraryError(missing_extra_message(f"The {self.title} provider is enabled and", self.name))
         enabled = replace(self.configure(options), name=self.name)
-        return replace(enabled, endpoint=self.endpoint) if options.endpoint_conversion else enabled
+        if options.endpoint_conversion:
+            return replace(enabled, endpoint=self.endpoint)
+        return replace(enabled, local_endpoint=self.endpoint)

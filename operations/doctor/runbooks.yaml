@@ -69,7 +69,8 @@ EndpointRecordSetConversionUnavailable:
   action: Check `dns-api get apiservices`, the manager pods and the webhook certificate. Existing RecordSets are unaffected.
 EndpointRecordSetConversionUnsupported:
   meaning: The Zone's Provider version has no endpoint conversion API.
-  action: Set `providers.NAME.endpoint.conversionAPI.enabled` to true in the chart.
+  action: For a built-in provider, check that it is enabled, and finish any rollout in progress. For another provider, install its
+    EndpointProviderCapability.
 ExternalResourceMismatch:
   meaning: The zone or records to adopt exist at the provider but do not match the spec, or a signed zone's DS records match none of its keys.
     For a hosted zone, it can also mean that the name server in the message answers incorrectly.

@@ -197,6 +197,19 @@ def test_route53_conversion_api_can_be_disabled_separately() -> None:
     assert "route53.dns.appthrust.io" in names(manifests, "Provider")
 
 
+def test_recommended_values_have_no_api_services() -> None:
+    settings = [f"--set={each}" for each in (*ALL_ENABLED, "monitoring.prometheusRule.enabled=true")]
+    default, recommended = (
+        helm("template", "dns-api", str(CHART), *settings, *values).stdout
+        for values in ([], [f"--values={CHART / 'values-recommended.yaml'}"])
+    )
+    assert default.count("kind: APIService") == len(PROVIDERS)
+    assert recommended.count("-endpoint-conversion-enabled=false") == len(PROVIDERS)
+    for text in ("kind: APIService", "kind: EndpointProviderCapability", "DnsApiNamespaceDeletionBlocked"):
+        assert text in default
+        assert text not in recommended
+
+
 def test_custom_certificate_does_not_need_cert_manager() -> None:
     manifests = render(*OWN_CERTIFICATE)
     assert not any("cert-manager" in text for text in strings(manifests))

@@ -113,7 +113,9 @@ class EndpointController:
         self._informers = informers
         self._delay = delay
         self._namespace = namespace
-        self._conversions = EndpointConversionClient(context.client, context.clock, timeout_s=timeout_s)
+        self._conversions = EndpointConversionClient(
+            context.client, context.clock, timeout_s=timeout_s, local=context.local_conversions
+        )
         retirement = AddressRetirer(context)
         self._writer = RecordSetWriter(context.client, retirement)
         self.controller: Controller[ObjectKey] = Controller(

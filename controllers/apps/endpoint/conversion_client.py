@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -22,9 +22,11 @@ from controllers.api.endpoint import (
     ConversionResponse,
     ConversionSpec,
     ConversionStatus,
+    EndpointConversion,
     EndpointReason,
     Fragment,
 )
+from controllers.apps.endpoint.conversion_api import ConversionApi, InvalidConversionRequestError
 from kube import system
 from kube.client import Client
 from kube.errors import (
@@ -143,9 +145,20 @@ class _Outage:
 
 
 class EndpointConversionClient:
-    """A caching conversion client. Create one for each leader term."""
+    """A caching conversion client. Create one for each leader term.
 
-    def __init__(self, client: Client, clock: Callable[[], float], *, timeout_s: float = CONVERSION_TIMEOUT_S) -> None:
+    Requests for the `local` conversions never leave the process, so they need no APIService.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        clock: Callable[[], float],
+        *,
+        timeout_s: float = CONVERSION_TIMEOUT_S,
+        local: Iterable[EndpointConversion] = (),
+    ) -> None:
+        self._local = {each.resource: ConversionApi(each) for each in local}
         self._client = client
         self._clock = clock
         self._timeout_s = timeout_s
@@ -176,8 +189,12 @@ class EndpointConversionClient:
         spec = ConversionSpec(uid=system.new_uid(), input=conversion_input)
         request = {"apiVersion": api.api_version, "kind": CONVERSION_KIND, "metadata": {}, "spec": spec.dump()}
         try:
+            if api in self._local:
+                return parse_response(spec, self._local[api].handle(request))
             async with asyncio.timeout(self._timeout_s):
                 return parse_response(spec, await self._client.create(api, request))
+        except InvalidConversionRequestError as error:
+            return EndpointFailure(EndpointReason.CONVERSION_INVALID, _truncate(f"The endpoint is invalid: {error}"))
         except TimeoutError:
             return _unavailable(api, f"the request timed out after {self._timeout_s:g} s")
         except KubeError as error:

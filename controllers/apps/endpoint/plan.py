@@ -40,6 +40,7 @@ from controllers.api.endpoint_group import (
     RETIREMENT_ANNOTATION,
 )
 from controllers.api.group import RECORD_SETS
+from controllers.api.meta import ProviderRef
 from controllers.api.record_set import RecordSet, RecordSetSpec
 from controllers.api.replacement import involves_cname
 from controllers.api.reverse import PTR_ANNOTATION
@@ -178,33 +179,32 @@ def build_request(placement: Placement, hostname: str, inputs: EndpointInputs) -
         return _failed_plan(hostname, zone, _FAILURE_REASONS[placement.hold.reason], placement.hold.message)
     if spec is None:
         return HostnamePlan(hostname, zone)
-    provider = zone.spec.provider
+    api = _find_conversion_api(zone.spec.provider, inputs)
+    if isinstance(api, EndpointFailure):
+        return HostnamePlan(hostname, zone, failure=api)
+    return HostnameRequest(zone, api, spec, _conversion_input(spec, zone, inputs.default_ttl_s(zone)))
+
+
+def _find_conversion_api(provider: ProviderRef, inputs: EndpointInputs) -> ResourceRef | EndpointFailure:
+    """Return the API that a provider's capability names, or else that of its conversion in this process."""
     label = f"{provider.name}/{provider.version}"
     capabilities = inputs.capabilities_for(provider)
-    if not capabilities:
-        return _failed_plan(
-            hostname,
-            zone,
-            EndpointReason.CONVERSION_UNSUPPORTED,
-            f"No EndpointProviderCapability exists for provider {label}.",
-        )
     if len(capabilities) > 1:
         names = ", ".join(sorted(capability.meta.name for capability in capabilities)[:3])
-        return _failed_plan(
-            hostname,
-            zone,
+        return EndpointFailure(
             EndpointReason.CAPABILITY_CONFLICT,
             f"Provider {label} has {len(capabilities)} EndpointProviderCapabilities ({names}). Delete all but one.",
         )
-    conversion = capabilities[0].spec.conversion
-    api = ResourceRef(
-        conversion.group,
-        conversion.version or provider.version,
-        conversion.resource,
-        CONVERSION_KIND,
-        namespaced=False,
+    if capabilities:
+        conversion = capabilities[0].spec.conversion
+        version = conversion.version or provider.version
+        return ResourceRef(conversion.group, version, conversion.resource, CONVERSION_KIND, namespaced=False)
+    for local in inputs.context.local_conversions:
+        if local.provider == provider:
+            return local.resource
+    return EndpointFailure(
+        EndpointReason.CONVERSION_UNSUPPORTED, f"No EndpointProviderCapability exists for provider {label}."
     )
-    return HostnameRequest(zone, api, spec, _conversion_input(spec, zone, inputs.default_ttl_s(zone)))
 
 
 def plan_hostname(

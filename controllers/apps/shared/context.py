@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Any
 
 from controllers.api.condition import ConditionResult
-from controllers.api.endpoint import EndpointRecordSet
+from controllers.api.endpoint import EndpointConversion, EndpointRecordSet
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
 from controllers.api.record_withdrawal import RecordWithdrawal
@@ -38,6 +38,7 @@ class AppContext:
     `count_withdrawals` counts a Zone's RecordWithdrawals. `is_denied` returns whether a Zone is forbidden to use
     its domain. `record_sets_of` returns a Zone's RecordSets, and `units_of` its ZoneUnits.
     `scheduler` shares the CPU between the namespaces whose objects the apps plan.
+    `local_conversions` are those of the built-in providers that run without their conversion API.
     """
 
     client: Client
@@ -57,6 +58,7 @@ class AppContext:
     wall_clock: Callable[[], datetime] = utc_now
     clock: Callable[[], float] = system.monotonic
     scheduler: FairScheduler = field(default_factory=FairScheduler)
+    local_conversions: Sequence[EndpointConversion] = ()
 
     def is_published(self, record_set: RecordSet) -> bool:
         """Return whether a RecordSet has records in its ZoneUnit. This scans the zone, so test other things first."""

@@ -8,19 +8,6 @@
     annotations:
       summary: No manager is the leader.
       description: Check the dns-api-manager Lease and the manager logs. Existing records are still served, but changes are not applied.
-  - alert: DnsApiNamespaceDeletionBlocked
-    expr: max(aggregator_unavailable_apiservice{name=~".+[.]dns[.]appthrust[.]io"}) > 0 or absent(dns_api_leader_election_master_status)
-    for: 5m
-    labels:
-      severity: critical
-    annotations:
-      summary: The dns-api APIServices are unavailable, which blocks namespace deletion in the whole cluster.
-      description: >-
-        Deleted namespaces stay Terminating with NamespaceDeletionDiscoveryFailure, even if they contain no DNS resources. Confirm with
-        `kubectl get apiservices -l app.kubernetes.io/name=dns-api`, then restore a ready manager, or fix the webhook certificate or the
-        network path from the API server. If that will take long, run `kubectl delete apiservices -l app.kubernetes.io/name=dns-api`.
-        These APIs store nothing, so no records are lost. Recreate them afterwards with `helm upgrade` or `kubectl apply -k`. Do not
-        remove namespace finalizers.
   - alert: DnsApiMultipleLeaders
     expr: sum(dns_api_leader_election_master_status) > 1
     for: 2m

@@ -12,6 +12,9 @@ metadata:
 spec:
   groups:
 {{ .Files.Get "files/alerts/manager.yaml" | indent 2 }}
+{{- if include "dns-api.converting" . | fromJsonArray }}
+{{ .Files.Get "files/alerts/namespaces.yaml" | indent 2 }}
+{{- end }}
 {{- if .Values.providers.hosted.enabled }}
 {{ .Files.Get "files/alerts/server.yaml" | indent 2 }}
 {{- end }}
