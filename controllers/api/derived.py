@@ -14,7 +14,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from controllers.api.endpoint_group import MANAGED_BY_LABEL, OWNER_NAMESPACE_LABEL
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL, OWNER_NAME_LABEL, OWNER_NAMESPACE_LABEL
 from controllers.api.group import DNSSEC_LABEL, GROUP
 from controllers.api.include import INCLUDE_MANAGER, INCLUDED_FROM_ANNOTATION
 from zonemodel.records import RecordType
@@ -137,6 +137,16 @@ def gives_way(claim: RecordSet | None) -> bool:
     """Return whether a RecordSet is a derived record that any other displaces. See `Derivation.gives_way`."""
     derivation = derivation_of(claim) if claim is not None else None
     return derivation is not None and derivation.gives_way
+
+
+def has_source_beside_it(namespace: str, labels: Mapping[str, str]) -> bool:
+    """Return whether a RecordSet was generated for a source, such as an Ingress, in its own namespace.
+
+    A hand-written RecordSet cannot pass for one. Admission refuses to add these labels later, and the endpoint
+    controller deletes a RecordSet that is created with them and has no source.
+    """
+    is_generated = labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER and bool(labels.get(OWNER_NAME_LABEL))
+    return is_generated and labels.get(OWNER_NAMESPACE_LABEL) == namespace
 
 
 def source_of(claim: RecordSet) -> str | None:

@@ -154,7 +154,8 @@ class ZoneClassSpec(Model):
         Field(
             description=(
                 "Keeps records published when their RecordSets are deleted along with their Zone, their namespace or "
-                "the RecordSet CRD, until the deletion is confirmed as for changeGuard. Disabled if omitted."
+                "the RecordSet CRD, until the deletion is confirmed as for changeGuard. The records of sources, such as "
+                "Ingresses, go with their own namespace. Disabled if omitted."
             )
         ),
     ] = None

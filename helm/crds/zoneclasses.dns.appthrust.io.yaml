@@ -222,7 +222,8 @@ spec:
               deletionProtection:
                 type: boolean
                 description: Keeps records published when their RecordSets are deleted along with their Zone, their namespace
-                  or the RecordSet CRD, until the deletion is confirmed as for changeGuard. Disabled if omitted.
+                  or the RecordSet CRD, until the deletion is confirmed as for changeGuard. The records of sources, such as
+                  Ingresses, go with their own namespace. Disabled if omitted.
             x-kubernetes-validations:
             - rule: has(self.provider) == has(oldSelf.provider)
               message: provider is immutable; to change it, create a new object and delete this one

@@ -15,6 +15,7 @@ from typing import Any, Final, Protocol
 import orjson
 import structlog
 
+from controllers.api.derived import has_source_beside_it
 from controllers.api.group import PROVIDERS, RECORD_SETS, ZONE_CLASSES, ZONE_UNITS, ZONES
 from controllers.api.provider import Provider
 from controllers.api.record_withdrawal import RECORD_WITHDRAWAL_WAIVERS, RECORD_WITHDRAWALS
@@ -293,6 +294,9 @@ class AdmissionHandlers:
         return allow(request.uid)
 
     async def _validate_record_set(self, request: AdmissionRequest) -> dict[str, Any]:
+        if _poses_as_generated(request):
+            problem = f"RecordSet {request.name} was not generated for a source, so it cannot get the labels of one"
+            return forbid(request, f"{problem}. To hand its name over, create the source and delete the RecordSet.")
         if request.operation not in WRITES or _is_unchanged("spec", request):
             return allow(request.uid)
         resolution, zone = await self._resolve(request), await self._lookup_zone(request)
@@ -361,6 +365,14 @@ class AdmissionHandlers:
         if not namespace or not name or not is_subdomain(name):
             return None
         return await self._reader.zone(ObjectKey(namespace, name))
+
+
+def _poses_as_generated(request: AdmissionRequest) -> bool:
+    """Return whether an update adds the labels that exempt a RecordSet from deletion protection."""
+    if request.old is None or request.new is None:
+        return False
+    before, after = (each.get("metadata", {}).get("labels") or {} for each in (request.old, request.new))
+    return has_source_beside_it(request.namespace, after) and not has_source_beside_it(request.namespace, before)
 
 
 def _make_handler(section: str | None, validate: Validator) -> Handler:

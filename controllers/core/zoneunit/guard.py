@@ -2,7 +2,7 @@
 
 The guard blocks mass deletion or modification. Clients send changes one at a time, so changes are batched over a
 short window before they are counted. Deletion protection blocks the deletions that the guard exempts: those that
-follow from deleting a Zone, a namespace or the RecordSet CRD.
+follow from deleting a Zone, a namespace or the RecordSet CRD. A generated record still follows its source.
 
 Both count, batch and confirm per namespace, so that one tenant's changes do not hold up another's.
 """
@@ -25,7 +25,7 @@ from controllers.api.condition import (
     condition_unknown,
     is_condition_true,
 )
-from controllers.api.derived import gives_way
+from controllers.api.derived import gives_way, has_source_beside_it
 from controllers.api.group import CONFIRM_CHANGE
 from controllers.api.record_set import RecordSet
 from controllers.api.zone_class import ChangeGuard
@@ -35,6 +35,8 @@ from controllers.core.zoneunit.parts import MergedZoneUnit
 from kube import system
 from kube.objects import ObjectKey
 from kube.text import format_list
+from zonemodel.hostname import is_challenge
+from zonemodel.records import RecordType
 
 HASH_CHARS: Final = 16
 MAX_LISTED_NAMESPACES: Final = 10
@@ -153,10 +155,7 @@ def find_changes(
 
 def evaluate_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Changes) -> GuardedChangeSet | None:
     """Apply deletion protection and the guard to unconfirmed changes. Return None if neither concerns any of them."""
-    protected: Changes = frozenset()
-    if inputs.has_deletion_protection:
-        deletions = (change for change in changes if change.action is GuardedAction.DELETE)
-        protected = frozenset(change for change in deletions if _deleted_container(inputs, change.key))
+    protected = _protected_changes(inputs, changes)
     guard = inputs.change_guard
     counted = _counted_changes(inputs, current, changes - protected)
     if not counted and not protected:
@@ -167,6 +166,25 @@ def evaluate_changes(inputs: ZoneInputs, current: MergedZoneUnit, changes: Chang
         return change_set
     message = _describe_blocked(inputs, current, change_set)
     return replace(change_set, blocked_result=condition_false(Reason.PROVIDER_CHANGE_PENDING, message))
+
+
+def _protected_changes(inputs: ZoneInputs, changes: Changes) -> Changes:
+    """Return the deletions that deletion protection blocks."""
+    if not inputs.has_deletion_protection:
+        return frozenset()
+    exempt = {claim.key for claim in inputs.record_sets if _goes_with_its_application(inputs, claim)}
+    deletions = (change for change in changes if change.action is GuardedAction.DELETE and change.key not in exempt)
+    return frozenset(change for change in deletions if _deleted_container(inputs, change.key))
+
+
+def _goes_with_its_application(inputs: ZoneInputs, claim: RecordSet) -> bool:
+    """Return whether a RecordSet is deleted along with the namespace of the application that it exists for."""
+    namespace = claim.meta.namespace
+    # Deleting the Zone's own namespace deletes the Zone, and protecting a Zone means keeping all of its records.
+    is_application_deleted = namespace in inputs.terminating_namespaces and namespace != inputs.key.namespace
+    # An ACME client that is deleted during a challenge leaves its token behind, which is of no use to anyone.
+    is_acme_token = claim.spec.type == RecordType.TXT and is_challenge(claim.spec.name)
+    return is_application_deleted and (is_acme_token or has_source_beside_it(namespace, claim.meta.labels))
 
 
 def _deleted_container(inputs: ZoneInputs, key: ObjectKey) -> str:
