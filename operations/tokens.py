@@ -143,13 +143,12 @@ async def _find_binding(client: Client, request: TokenRequest, notes: list[str])
 
 
 async def _has_grant(client: Client, zone: Mapping[str, Any], namespace: str) -> bool:
-    from controllers.api.meta import selector_matches  # Slow to import.
-    from controllers.api.zone import parse_zone
+    from controllers.api.zone import parse_zone  # Slow to import.
 
     labels = {"kubernetes.io/metadata.name": namespace}
     with suppress(NotFound):
         labels |= (await client.get(NAMESPACES, name=namespace))["metadata"].get("labels", {})
-    return any(selector_matches(each.namespaces.selector, labels) for each in parse_zone(zone).spec.allowed_record_sets)
+    return any(each.namespaces.matches(labels) for each in parse_zone(zone).spec.allowed_record_sets)
 
 
 async def _find_api_url(client: Client, api: str, ca_pem: str, notes: list[str]) -> str:

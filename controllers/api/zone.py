@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
+from enum import StrEnum
 from typing import Annotated, Any, Final
 
 from pydantic import Field
 
 from controllers.api.condition import Conditions
-from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser
+from controllers.api.meta import ApiObject, LabelSelector, NamespacedRef, ProviderRef, make_parser, selector_matches
 from controllers.api.zone_sources import ZoneSources
 from zonemodel.hostname import hostnames_of
 from zonemodel.model import Model
@@ -26,10 +28,32 @@ class ProviderData(Model):
     ] = None
 
 
+class GrantFrom(StrEnum):
+    """The ways to select the namespaces of a grant."""
+
+    SELECTOR = "Selector"
+    ALL = "All"
+
+
 class GrantNamespaces(Model):
     """The namespaces that a grant applies to."""
 
-    selector: Annotated[LabelSelector, Field(description="Namespace label selector. Must not be empty.")]
+    from_: Annotated[
+        GrantFrom | None,
+        Field(alias="from", description="All, or Selector for the namespaces that match selector. Default: Selector."),
+    ] = None
+    selector: Annotated[
+        LabelSelector | None,
+        Field(description="Namespace label selector. Must not be empty, and is forbidden if from is All."),
+    ] = None
+
+    def matches(self, labels: Mapping[str, str]) -> bool:
+        """Return whether the grant applies to a namespace with these labels."""
+        if self.selector is None:
+            return self.from_ is GrantFrom.ALL
+        # An empty selector is more often a template that rendered nothing than the wish to allow everyone.
+        is_empty = not self.selector.match_labels and not self.selector.match_expressions
+        return not is_empty and selector_matches(self.selector, labels)
 
 
 class NamePattern(Model):
@@ -49,14 +73,22 @@ class RecordGrant(Model):
     ]
 
 
+HOSTNAMES: Final = RecordGrant(name=NamePattern(pattern="[a-z0-9][a-z0-9.-]*"), types=("A", "AAAA", "CNAME"))
+"""What applications need. The apex, wildcards and names with an underscore would give one of them power over others."""
+
+
 class AllowedRecordSets(Model):
     """A grant that lets other namespaces create RecordSets in the zone."""
 
     namespaces: Annotated[GrantNamespaces, Field(description="Namespaces that may create RecordSets in the zone.")]
     records: Annotated[
-        tuple[RecordGrant, ...],
-        Field(description="Allowed names and types. A RecordSet must match one entry.", json_schema_extra=ATOMIC),
-    ]
+        tuple[RecordGrant, ...] | None,
+        Field(
+            description="Allowed names and types. A RecordSet must match one entry. Required unless namespaces.from is "
+            "All, where the default is A, AAAA and CNAME for all names but the apex, wildcards and those with an underscore.",
+            json_schema_extra=ATOMIC,
+        ),
+    ] = None
     max_record_sets: Annotated[
         int | None,
         Field(
@@ -65,6 +97,13 @@ class AllowedRecordSets(Model):
             "Lowering it deletes nothing. Unlimited if omitted.",
         ),
     ] = None
+
+    @property
+    def granted(self) -> tuple[RecordGrant, ...]:
+        """The entries of `records`, or their default."""
+        if self.records is not None:
+            return self.records
+        return (HOSTNAMES,) if self.namespaces.from_ is GrantFrom.ALL else ()
 
 
 class Eviction(Model):

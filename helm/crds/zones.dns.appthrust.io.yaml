@@ -86,9 +86,12 @@ spec:
                       type: object
                       description: Namespaces that may create RecordSets in the zone.
                       properties:
+                        from:
+                          type: string
+                          description: 'All, or Selector for the namespaces that match selector. Default: Selector.'
                         selector:
                           type: object
-                          description: Namespace label selector. Must not be empty.
+                          description: Namespace label selector. Must not be empty, and is forbidden if from is All.
                           properties:
                             matchLabels:
                               type: object
@@ -117,7 +120,9 @@ spec:
                                       type: string
                     records:
                       type: array
-                      description: Allowed names and types. A RecordSet must match one entry.
+                      description: Allowed names and types. A RecordSet must match one entry. Required unless namespaces.from
+                        is All, where the default is A, AAAA and CNAME for all names but the apex, wildcards and those with
+                        an underscore.
                       x-kubernetes-list-type: atomic
                       items:
                         type: object

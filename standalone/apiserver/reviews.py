@@ -70,8 +70,7 @@ def _list_rules(api: ApiContext, user: UserInfo, namespace: str) -> Iterator[Jso
 
 def _list_shared_zones(store: Store, binding: Binding) -> Iterator[str]:
     """Yield the Zones in other namespaces that a binding is for, or that have a grant for its namespace."""
-    from controllers.api.meta import selector_matches  # Slow to import, and the API starts before the controllers.
-    from controllers.api.zone import parse_zone
+    from controllers.api.zone import parse_zone  # Slow to import, and the API starts before the controllers.
 
     namespace = store.get(Key(NAMESPACES.group, NAMESPACES.plural, "", binding.namespace))
     for record in store.records(ZONES.group, ZONES.plural):
@@ -84,7 +83,7 @@ def _list_shared_zones(store: Store, binding: Binding) -> Iterator[str]:
             continue
         with suppress(ValueError):
             spec = parse_zone(record.object()).spec
-            selectors = (each.namespaces.selector for each in spec.allowed_record_sets)
-            if binding.zone is not None or any(selector_matches(each, namespace.labels) for each in selectors):
+            has_grant = any(each.namespaces.matches(namespace.labels) for each in spec.allowed_record_sets)
+            if binding.zone is not None or has_grant:
                 described = key._asdict() | {"domainName": spec.domain_name, "provider": spec.provider.dump()}
                 yield orjson.dumps(described).decode()

@@ -368,7 +368,7 @@ class ZoneView:
         if self._owns_zone:
             return
         grants = self.zone.spec.allowed_record_sets
-        granted = {each for grant in grants for record in grant.records for each in record.types}
+        granted = {each for grant in grants for record in grant.granted for each in record.types}
         types = granted if code == RdataType.ANY else {type_name(code)}
         if not any(self._context.evaluate_grant(self.zone, self._labels, name, each).accepted for each in types):
             raise RejectedError(f"Zone {self.scope.zone} does not grant {name} {type_name(code)} to this namespace.")

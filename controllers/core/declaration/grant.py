@@ -87,7 +87,7 @@ def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_typ
     grants = _grants_for(zone, labels)
     if not grants:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAMESPACE_DENIED)
-    matching = [record for grant in grants for record in grant.records if _matches_name(record, name)]
+    matching = [record for grant in grants for record in grant.granted if _matches_name(record, name)]
     if not matching:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     if not any(record_type in record.types for record in matching):
@@ -111,12 +111,12 @@ def find_held_cut(children: Mapping[str, str], namespace: str, name: str, record
 
 def has_grant(zone: Zone, labels: Mapping[str, str]) -> bool:
     """Return whether the Zone grants anything to a namespace with these labels."""
-    return any(_matches_namespace(grant, labels) for grant in zone.spec.allowed_record_sets)
+    return any(grant.namespaces.matches(labels) for grant in zone.spec.allowed_record_sets)
 
 
 def is_granted_to_anyone(zone: Zone, name: str, record_type: str) -> bool:
     """Return whether any of the Zone's grants covers a name and type."""
-    records = (record for grant in zone.spec.allowed_record_sets for record in grant.records)
+    records = (record for grant in zone.spec.allowed_record_sets for record in grant.granted)
     return any(record_type in record.types and _matches_name(record, name) for record in records)
 
 
@@ -126,7 +126,7 @@ def is_certificate_issuer(zone: Zone, labels: Mapping[str, str], challenge: Unit
     The grant must mention the challenge label, and the namespace must have no grant for the hostname itself. That
     describes a central ACME client, but not a team that shares a grant with other teams.
     """
-    records = [record for grant in _grants_for(zone, labels) for record in grant.records]
+    records = [record for grant in _grants_for(zone, labels) for record in grant.granted]
     if any(_matches_name(record, hostname) for record in records):
         return False
     explicit = (record for record in records if CHALLENGE_LABEL in record.name.pattern)
@@ -197,12 +197,12 @@ class GrantUsage:
         return {
             index: grant.max_record_sets
             for index, grant in enumerate(self._zone.spec.allowed_record_sets)
-            if _matches_namespace(grant, labels) and any(_covers(each, name, record_type) for each in grant.records)
+            if grant.namespaces.matches(labels) and any(_covers(each, name, record_type) for each in grant.granted)
         }
 
 
 def _grants_for(zone: Zone, labels: Mapping[str, str]) -> list[AllowedRecordSets]:
-    return [grant for grant in zone.spec.allowed_record_sets if _matches_namespace(grant, labels)]
+    return [grant for grant in zone.spec.allowed_record_sets if grant.namespaces.matches(labels)]
 
 
 def _covers(record: RecordGrant, name: str, record_type: str) -> bool:
@@ -211,12 +211,6 @@ def _covers(record: RecordGrant, name: str, record_type: str) -> bool:
 
 def _labels_unknown(namespace: str) -> ConditionResult:
     return condition_unknown(Reason.RECONCILING, f"Waiting until the labels of namespace {namespace} are known.")
-
-
-def _matches_namespace(grant: AllowedRecordSets, labels: Mapping[str, str]) -> bool:
-    selector = grant.namespaces.selector
-    empty = not selector.match_labels and not selector.match_expressions
-    return not empty and selector_matches(selector, labels)
 
 
 def _matches_name(record: RecordGrant, name: str) -> bool:

@@ -18,7 +18,7 @@ from controllers.api.record_withdrawal import (
     address_label,
     is_canonical_address,
 )
-from controllers.api.zone import Zone
+from controllers.api.zone import GrantFrom, Zone
 from controllers.api.zone_class import MAX_CLASS_TTL_S, NamespacesFrom
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.celruntime.expression import Bindings
@@ -150,7 +150,7 @@ EXPECTED_LABEL_VALUE: Final = "a label value (at most 63 letters, digits, '-', '
 _LABEL_NAME: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_.-]*[A-Za-z0-9])?\Z")
 
 
-def require_selector(selector: Field) -> Iterator[FieldError]:
+def require_selector(selector: Field, hint_if_empty: str = "") -> Iterator[FieldError]:
     """Require a valid label selector. An empty selector is rejected because it matches everything."""
     allowed = "a selector with matchLabels, matchExpressions or both"
     errors = list(require_object(selector, allowed))
@@ -159,7 +159,7 @@ def require_selector(selector: Field) -> Iterator[FieldError]:
         return
     labels, expressions = selector.child("matchLabels"), selector.child("matchExpressions")
     if not labels.names() and not expressions.size:
-        yield selector.error(f"{allowed} (an empty selector would match every namespace or object)")
+        yield selector.error(f"{allowed} (an empty selector would match every namespace or object{hint_if_empty})")
     yield from _validate_labels(labels)
     if expressions.size:
         yield from _validate_requirements(expressions)
@@ -364,10 +364,11 @@ def validate_grants(grants: Field) -> Iterator[FieldError]:
 def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
     """Validate one grant and append the sizes of its patterns to `sizes`."""
     namespaces, records = grant.child("namespaces"), grant.child("records")
-    errors = list(require_object(namespaces, "an object with a namespace selector"))
-    yield from errors or require_selector(namespaces.child("selector"))
+    yield from _validate_grant_namespaces(namespaces)
     if grant.child("maxRecordSets").present:
         yield from require_integer(grant.child("maxRecordSets"), 0, MAX_RECORD_COUNT)
+    if namespaces.child("from").value == GrantFrom.ALL and not records.present:
+        return
     errors = list(require_list(records, "a non-empty list of objects with name and types", MAX_PATTERNS))
     yield from errors
     if errors:
@@ -375,6 +376,19 @@ def _validate_grant(grant: Field, sizes: list[int]) -> Iterator[FieldError]:
     for record in records.items():
         yield from _validate_pattern(record.at("name.pattern"), sizes)
         yield from _validate_types(record.child("types"))
+
+
+def _validate_grant_namespaces(namespaces: Field) -> Iterator[FieldError]:
+    errors = list(require_object(namespaces, "an object with a namespace selector, or with from: All"))
+    yield from errors
+    if errors:
+        return
+    source, selector = namespaces.child("from"), namespaces.child("selector")
+    yield from validate_enum(source, list(GrantFrom))
+    if source.value != GrantFrom.ALL:
+        yield from require_selector(selector, "; to allow every namespace, replace it with from: All")
+    elif selector.present:
+        yield selector.error("no value if from is All", FieldErrorType.FORBIDDEN)
 
 
 def _validate_pattern(pattern: Field, sizes: list[int]) -> Iterator[FieldError]:

@@ -15,6 +15,7 @@ from controllers.core.declaration.grant import (
     NAME_DENIED,
     NAMESPACE_DENIED,
     TYPE_DENIED,
+    evaluate_grants,
     evaluate_record_set_grant,
 )
 from controllers.core.zoneunit.cache import CompositionCache
@@ -35,6 +36,30 @@ def validate(owner: str, *grants: dict[str, Any], labels: dict[str, str] | None 
     claim = record_set("claim", owner, namespace="other", **spec)
     here = zone(allowedRecordSets=list(grants))
     return evaluate_record_set_grant(claim, here, LABELS if labels is None else labels)
+
+
+EVERYONE = {"namespaces": {"from": "All"}}
+
+
+@pytest.mark.parametrize("owner", ["www", "api.pr-123", "1"])
+def test_grant_for_all_namespaces_covers_hostnames(owner: str) -> None:
+    assert validate(owner, EVERYONE, labels={}).accepted
+
+
+@pytest.mark.parametrize("owner", ["@", "*", "*.apps", "_acme-challenge", "mail._domainkey"])
+def test_grant_for_all_namespaces_leaves_out_names_that_affect_others(owner: str) -> None:
+    assert validate(owner, EVERYONE).message == NAME_DENIED
+    assert validate(owner, grant(".*") | EVERYONE).accepted
+
+
+@pytest.mark.parametrize("record_type", ["NS", "MX", "TXT"])
+def test_grant_for_all_namespaces_covers_only_the_types_of_hostnames(record_type: str) -> None:
+    assert evaluate_grants(zone(allowedRecordSets=[EVERYONE]), {}, "www", record_type).message == TYPE_DENIED
+
+
+@pytest.mark.parametrize("incomplete", [grant(".*") | {"namespaces": {}}, {"namespaces": {"selector": GRANTED}}])
+def test_incomplete_grant_that_bypassed_admission_grants_nothing(incomplete: dict[str, Any]) -> None:
+    assert not validate("www", incomplete).accepted
 
 
 NEAR_MISSES = [

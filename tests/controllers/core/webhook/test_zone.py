@@ -47,6 +47,21 @@ INVALID_CASES: list[tuple[str, dict[str, Any], set[tuple[str, str]]]] = [
         {(f"{GRANT_PATH}.namespaces.selector", "REQUIRED")},
     ),
     (
+        "allowedRecordSets: selector beside from All",
+        {f"{GRANT}.namespaces.from": "All"},
+        {(f"{GRANT_PATH}.namespaces.selector", "FORBIDDEN")},
+    ),
+    (
+        "allowedRecordSets: from",
+        {f"{GRANT}.namespaces.from": "Same"},
+        {(f"{GRANT_PATH}.namespaces.from", "NOT_SUPPORTED")},
+    ),
+    (
+        "allowedRecordSets: empty records for all",
+        {GRANT: {"namespaces": {"from": "All"}, "records": []}},
+        {(f"{GRANT_PATH}.records", "REQUIRED")},
+    ),
+    (
         "allowedRecordSets: empty selector",
         {f"{GRANT}.namespaces.selector": {}},
         {(f"{GRANT_PATH}.namespaces.selector", "INVALID")},
