@@ -80,6 +80,11 @@ def is_for_child_zone(obj: Mapping[str, Any]) -> bool:
     return derivation_in(obj) in (DELEGATION, CHILD_DS)
 
 
+def is_for_source(obj: Mapping[str, Any]) -> bool:
+    """Return whether a RecordSet is labeled as generated for a source, such as an Ingress."""
+    return (obj["metadata"].get("labels") or {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER
+
+
 def is_overridable(obj: Mapping[str, Any]) -> bool:
     """Return whether a RecordSet is derived at its Zone's request. A record of the Zone's own then takes its place."""
     derivation = derivation_in(obj)
@@ -112,7 +117,7 @@ def find_owner(obj: Mapping[str, Any], sources: Mapping[ObjectKey, str] | None =
     if is_partial(obj):
         return Owner(f"namespace {metadata['namespace']}", "ask its team to change or delete the record", True)
     labels, annotations = metadata.get("labels") or {}, metadata.get("annotations") or {}
-    if labels.get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER:
+    if is_for_source(obj):
         key = ObjectKey(labels.get(OWNER_NAMESPACE_LABEL, ""), labels.get(OWNER_NAME_LABEL, ""))
         return Owner((sources or {}).get(key, f"EndpointRecordSet {key}"), "change that object instead", True)
     if derivation := derivation_in(obj):

@@ -12,18 +12,26 @@ from controllers.api.provider import parse_provider
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
-from kube.errors import Forbidden, NotFound, ResourceNotServed
+from kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
 from operations.api.conditions import DeletionGoal, find_condition
 from operations.api.identity import has_role
 from operations.backup import dnssec_status
 from operations.errors import CommandError
-from operations.record.access import Reader
+from operations.record.access import Reader, is_partial
 from operations.record.apex import is_hosted
 from operations.record.changes import Change, apply_changes, wait_for
 from operations.record.glue import read_zone_class
 from operations.record.retention import find_retention_warnings, retains_records
-from operations.record.store import Owner, Record, find_owner, is_for_child_zone, is_overridable, list_records
+from operations.record.store import (
+    Owner,
+    Record,
+    find_owner,
+    is_for_child_zone,
+    is_for_source,
+    is_overridable,
+    list_records,
+)
 from operations.zone.lifecycle import delete_dedicated_class
 from operations.zone.location import describe_location, provider_of
 from operations.zone.manifests import Manifest, zone_ref_key
@@ -61,12 +69,22 @@ class Deletion:
 
     @property
     def own_records(self) -> list[Record]:
-        """The RecordSets to delete. The manager deletes the derived ones."""
+        """The RecordSets to delete. The manager deletes the derived and generated ones."""
         if self.keeps_records and is_hosted(self.zone):
             return []  # No other server has the records, so these objects are all that can be kept.
-        return [
-            each for each in self.records if not is_overridable(each.manifest) and not is_for_child_zone(each.manifest)
-        ]
+        return [each for each in self.records if not self._is_left_to_others(each)]
+
+    @property
+    def generated_records(self) -> list[Record]:
+        """The RecordSets of sources, such as Ingresses."""
+        return [each for each in self.records if is_for_source(each.manifest)]
+
+    def _is_left_to_others(self, record: Record) -> bool:
+        manifest = record.manifest
+        if is_overridable(manifest) or is_for_child_zone(manifest) or is_for_source(manifest):
+            return True
+        # Another team's RecordSet, which the user cannot delete, does not hold up a Zone that keeps its records.
+        return self.keeps_records and is_partial(manifest)
 
     @property
     def leaves_delegation(self) -> bool:
@@ -88,7 +106,14 @@ class Deletion:
         """What manages the Zone or its records, each with the name of the managed object."""
         records = [each for each in self.own_records if not self._is_refused_guest(each)]
         found = [(self.subject, find_owner(self.zone)), *((str(each), each.owner) for each in records)]
-        return [(label, owner) for label, owner in found if owner]
+        owners = [(label, owner) for label, owner in found if owner]
+        if self.keeps_records:
+            return owners
+        # A source cannot restore a record whose Zone is gone, so --force is enough to take its name offline.
+        for each in self.generated_records:
+            if each.owner and not self._is_refused_guest(each):
+                owners.append((str(each), replace(each.owner, is_source=False)))
+        return owners
 
     def _is_refused_guest(self, record: Record) -> bool:
         """Return whether another namespace has asked for a record in vain.
@@ -234,10 +259,11 @@ async def delete_zone(client: Client, deletion: Deletion, timeout_s: float = REL
     for each in deletion.own_records:
         await apply_changes(client, [Change(each, None)])
     # A tenant can label a record as part of a delegation. The manager would never delete it, and the Zone would stay.
-    for each in deletion.records:
-        if is_for_child_zone(each.manifest) and not deletion.keeps_records:
-            with suppress(Forbidden, NotFound):
-                await client.delete(RECORD_SETS, **each.key._asdict())
+    delegations = [each for each in deletion.records if is_for_child_zone(each.manifest) and not deletion.keeps_records]
+    # A released Zone can be gone before the manager has deleted the RecordSets of sources. It then leaves them waiting.
+    for each in (*delegations, *deletion.generated_records):
+        with suppress(Conflict, Forbidden, NotFound):
+            await client.delete(RECORD_SETS, **each.key._asdict(), uid=each.manifest["metadata"].get("uid"))
     if deletion.keeps_records:  # The Zone is gone already, so waiting for it would not cover them.
         deleted = [each.manifest for each in deletion.own_records]
         await wait_for(client, RECORD_SETS, deleted, DeletionGoal().evaluate, timeout_s)

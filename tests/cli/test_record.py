@@ -127,8 +127,8 @@ def test_record_of_a_service_names_its_source(cli: Cli, namespace: str, served_z
         "apply", "-f", "-", stdin=to_yaml({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
     )
     poll_until(lambda: "Live" in cli.ok("record", "list", name), "the record of the Service")
-    for args in (("record", "set", name, "A", "192.0.2.5"), ("zone", "delete", served_zone, "--with-records")):
-        assert f"managed by Service {namespace}/web" in cli.fails(*args, "--force")
+    for args in (("record", "set", name, "A", "192.0.2.5", "--force"), ("zone", "delete", served_zone, "--yes")):
+        assert f"managed by Service {namespace}/web" in cli.fails(*args)
     cli.ok("delete", "service/web")
 
 

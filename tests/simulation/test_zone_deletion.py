@@ -12,7 +12,8 @@ from tests.simulation.site import OUTSIDER, PLATFORM, SHOP, Site, create_namespa
 pytestmark = pytest.mark.slow
 
 
-def test_only_a_published_record_of_a_source_keeps_a_zone_from_being_deleted() -> None:
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_only_a_published_record_of_a_source_keeps_a_zone_from_being_deleted(is_forced: bool) -> None:
     ingress = PATHS["ingress"]
     with run_cluster(ingress.features) as cluster:
         create_namespaces(cluster)
@@ -29,7 +30,10 @@ def test_only_a_published_record_of_a_source_keeps_a_zone_from_being_deleted() -
 
         assert f"shop.{site.domain} A is managed by Ingress" in cluster.cli.fails(*command)
 
-        ingress.remove(site, published)
-        cluster.world.sleep(10.0)
-        cluster.cli.ok(*command)
+        if is_forced:
+            cluster.cli.ok(*command, "--force")
+        else:
+            ingress.remove(site, published)
+            cluster.world.sleep(10.0)
+            cluster.cli.ok(*command)
         assert cluster.get(site.public.zone()) is None

@@ -14,9 +14,10 @@ from kube.client import Client
 from kube.objects import ObjectKey
 from kube.timestamp import format_now, utc_now
 from operations.errors import CommandError
-from operations.record.store import Record
+from operations.record.store import Record, find_owner
 from operations.zone import saved
 from operations.zone.approval import BlockedChange, read_blocked_change, wait_for_approval
+from operations.zone.deletion import Deletion
 from operations.zone.eviction import set_eviction
 from operations.zone.lifecycle import delete_dedicated_class
 from operations.zone.manifests import Manifest
@@ -26,6 +27,7 @@ from tests.cli.zone.objects import (
     DELETING,
     GITOPS,
     INCLUDED,
+    ROUTE53,
     SECONDARY,
     SERVED,
     Run,
@@ -269,3 +271,11 @@ async def test_confirmation_covers_only_the_reviewed_change(api: FakeApi, client
     assert "another change needs confirmation" in await run("zone confirm z --yes", 1)
     store(api, zone(state=SERVED))
     assert await wait_for_approval(client, reviewed, BlockedChange([], [], []), 60) == []
+
+
+@pytest.mark.parametrize("keeps_records", [False, True])
+def test_record_of_another_team_holds_up_only_a_deletion_that_erases_it(keeps_records: bool) -> None:
+    manifest = record_set("other/www") | {"partial": True}
+    theirs = Record(manifest, Fqdn("z.test"), find_owner(manifest))
+    deletion = Deletion(zone(provider=ROUTE53), [theirs], keeps_records=keeps_records)
+    assert len(deletion.own_records) == len(deletion.owners) == (0 if keeps_records else 1)
