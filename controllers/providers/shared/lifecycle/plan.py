@@ -269,7 +269,9 @@ class Planner:
             if (reason := self.provider.codec.unmanageable(record)) is not None:
                 return plan.block(condition_false(Reason.PROVIDER_CONFLICT, reason))
         if item.adoption is not None and not plan.owned:
-            return self._plan_adoption(plan, item.adoption, listing)
+            adopting = self._plan_adoption(plan, item.adoption, listing)
+            # Ownership entries can still show that the records are ours, as in a cluster that was rebuilt from Git.
+            return adopting if adopting.adopts else replace(adopting, foreign=foreign)
         message = (
             f"{self.provider.title} already has an unmanaged record set for {item.source.type} {item.name}. "
             f"Adopt it with {self.provider.record_adoption_field}, or remove it."
