@@ -51,6 +51,7 @@ COMMANDS: Final = {
     "migrate": ("cli.migrate.command", "Migrate records from another DNS controller."),
     "backup": ("cli.backup", "Save all DNS objects and their ownership to a file."),
     "restore": ("cli.restore", "Restore a backup."),
+    "uninstall": ("cli.uninstall", "Remove the finalizers that are left after `helm uninstall`."),
     "server": ("cli.run.server", "Run the name server."),
     "manager": ("cli.run.manager", "Run the controller manager."),
     "update-gateway": ("cli.run.update_gateway", "Run the gateway for dynamic updates."),
