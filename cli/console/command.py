@@ -60,6 +60,7 @@ VIEWS: Final[dict[str, View]] = {
     f"{_ZONE}/rollback": changes.rollback,
     f"{_ZONE}/selection": changes.edit_selection,
     f"{_ZONE}/settings": settings.settings,
+    f"{_ZONE}/sharing": settings.share,
     f"{_ZONE}/sources": views.sources,
     f"{_ZONE}/undelete": settings.undelete,
     f"{_ZONE}/withdrawals": changes.withdrawals,

@@ -14,6 +14,7 @@ from kube.text import pluralize
 from operations.errors import CommandError
 from operations.record.access import is_partial
 from operations.record.store import format_keys
+from operations.zone import sharing
 from operations.zone.deletion import check_deletion, delete_zone, finish_deletion, plan_deletion
 from operations.zone.manifests import Manifest
 from operations.zone.parent import TTL_FIELD, build_delegation_patch, describe_delegation, removal_wait_s
@@ -122,6 +123,17 @@ async def delegation(request: Request) -> Page | Redirect:
     current = {"delegation": "off" if stored is None else "on", TTL_FIELD: str((stored or {}).get("ttl", ""))}
     shown = {"form": request.form if errors else current, "state": describe_delegation(zone)}
     return Page("delegation", 422 if errors else 200, zone=zone, errors=errors, **shown)
+
+
+async def share(request: Request) -> Page | Redirect:
+    client, zone, errors = request.cluster.client, await read_own_zone(request), dict[str, str]()
+    if request.is_post:
+        with collect_errors(errors):
+            await sharing.set_all_namespaces(client, zone, allowed=request.field(sharing.FIELD) == "on", force=False)
+            return Redirect(f"{zone_path(zone)}/sharing", "Saved.")
+    current = {sharing.FIELD: "on" if sharing.allows_all_namespaces(zone) else "off"}
+    shown = {"form": request.form if errors else current, "state": sharing.describe_sharing(zone)}
+    return Page("sharing", 422 if errors else 200, zone=zone, errors=errors, **shown)
 
 
 async def release(request: Request) -> Page | Redirect:

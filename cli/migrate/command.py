@@ -39,6 +39,7 @@ from operations.migrate.plan import REGISTRY_TYPES, Affix, MigrationOptions, Mig
 from operations.providers import find_registration
 from operations.zone.builder import ImportTarget, ZoneImportError, zone_object_name
 from operations.zone.manifests import ManifestFormat, dump_manifests
+from operations.zone.tracking import derive_owner_id, track_ownership
 from operations.zone_access import REMOTE_FLAGS, ZONE_ACCESS
 from ownership.errors import BackendError
 from zonemodel.name import Fqdn, to_wire, validate_domain_name
@@ -230,14 +231,17 @@ def _print_manifests(
 ) -> None:
     manifests = list(plan.manifests)
     if identity is not None:
-        manifests.insert(0, _retaining_class(target, parse_object_name(identity, "--identity")))
+        manifests.insert(0, _retaining_class(target, parse_object_name(identity, "--identity"), plan.owner_id))
     typer.echo(dump_manifests(manifests, output_format), nl=False)
 
 
-def _retaining_class(target: ImportTarget, identity: str) -> dict[str, Any]:
+def _retaining_class(target: ImportTarget, identity: str, owner_id: str) -> dict[str, Any]:
     """Return a ZoneClass that, like `--policy=upsert-only`, leaves the records of deleted RecordSets in place."""
     namespace = {"namespace": target.namespace} if target.namespace else {}
-    parameters = {"recordDeletionPolicy": DeletionPolicy.RETAIN.value}
+    parameters: dict[str, Any] = {
+        "recordDeletionPolicy": DeletionPolicy.RETAIN.value,
+        "ownership": track_ownership(derive_owner_id(owner_id)),
+    }
     account: dict[str, Any] = {"identityRef": {"name": identity}}
     provider = find_registration(target.provider.name)
     if provider is not None and provider.class_parameter is not None:

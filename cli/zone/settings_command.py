@@ -57,6 +57,7 @@ from operations.zone.settings import (
     read_shared_domains,
     wait_for_settings,
 )
+from operations.zone.sharing import allows_all_namespaces, describe_sharing, set_all_namespaces
 from operations.zone.views import patch_zone, server_group_of
 
 _POINTERS: Final = "Automatic PTR"
@@ -82,6 +83,7 @@ def show_command(name: ZoneArgument, *, flags: CommonFlags) -> None:
             **await _read_settings(client, zone),
             "dnssec": dnssec_status(zone) or None,
             **({"reverseFrom": format_forward_zones(zone)} if "reverse" in zone["spec"] else {}),
+            **({"allowAllNamespaces": True} if allows_all_namespaces(zone) else {}),
             **_describe_source(zone),
         }
         if flags.output is OutputFormat.TABLE:
@@ -146,6 +148,7 @@ def _format_summary(summary: dict[str, Any], zone: Manifest) -> list[str]:
         ("ZoneClass", class_name + shared),
         ("Server group", server_group_of(zone)),
         ("Delegation", describe_delegation(zone)),
+        ("Open to", describe_sharing(zone)),
         ("Includes", zone["spec"].get("include", {}).get("name")),
         *((label.removesuffix(":"), text) for label, text in source_rows(zone) if "sources" in zone["spec"]),
         (_POINTERS, describe_forward_zones(zone) if "secondary" not in zone["spec"] else ""),
@@ -223,6 +226,10 @@ class SettingFlags:
     zone_deletion_policy: Annotated[
         str | None, typer.Option(metavar="Delete|Retain", help="What a cloud provider does with a deleted zone.")
     ] = None
+    owner_id: Annotated[
+        str | None,
+        typer.Option(metavar="ID|off", help="Track ownership at the provider, so that a rebuild keeps its records."),
+    ] = None
 
     @property
     def edits(self) -> Edits:
@@ -259,6 +266,14 @@ def set_command(
         list[str] | None,
         typer.Option(metavar="ZONE|all|none", help="Zone whose addresses get PTR records in this one. Repeatable."),
     ] = None,
+    allow_all_namespaces: Annotated[
+        bool | None,
+        typer.Option(
+            "--allow-all-namespaces/--no-allow-all-namespaces",
+            help="Let every namespace publish hostnames, except the apex and wildcards.",
+            show_default=False,
+        ),
+    ] = None,
     source: SecondaryFlags,
     flags: WriteFlags,
 ) -> None:
@@ -278,6 +293,7 @@ def set_command(
     exclusive = {
         "--delegate, --delegation-ttl": changes_delegation,
         "--reverse-from": bool(reverse_from),
+        "--allow-all-namespaces": allow_all_namespaces is not None,
         "--primary, --tsig-keys": changes_source,
     }
     given = [options for options, is_given in exclusive.items() if is_given]
@@ -287,6 +303,8 @@ def set_command(
         _set_delegation(names, flags, enabled=delegate, ttl=delegation_ttl, force=force, yes=yes)
     elif reverse_from:
         _set_forward_zones(names, reverse_from, flags, force=force, ask=not yes)
+    elif allow_all_namespaces is not None:
+        _set_all_namespaces(names, flags, allowed=allow_all_namespaces, force=force, ask=not yes)
     elif changes_source:
         change_source(names, source, flags, force=force)
     else:
@@ -411,6 +429,42 @@ def _set_forward_zones(
 
     run_with_client(connection, prepare)
     if patches and not flags.dry_run:
+        if ask:
+            require_confirmation()
+        run_with_client(connection, write)
+
+
+def _set_all_namespaces(names: Sequence[str], flags: WriteFlags, *, allowed: bool, force: bool, ask: bool) -> None:
+    connection = flags.connect()
+    changing: list[Manifest] = []
+
+    async def prepare(client: Client) -> int:
+        results = []
+        for name in names:
+            zone = await get_zone(client, name, connection.namespace)
+            domain = zone["spec"]["domainName"]
+            flags.require_namespace(zone, f"zone {domain}")
+            is_forced = force or flags.dry_run
+            results.append(await set_all_namespaces(client, zone, allowed=allowed, force=is_forced, dry_run=True))
+            if allows_all_namespaces(zone) == allowed:
+                flags.report(f"The settings of {domain} are unchanged.")
+                continue
+            changing.append(zone)
+            if allowed:
+                flags.report(f"Every namespace will be able to publish A, AAAA and CNAME records below {domain}.")
+            else:
+                flags.report(f"The records of namespaces without another grant will stay in {domain}, but be frozen.")
+        flags.print_manifests(results)
+        return 0
+
+    async def write(client: Client) -> int:
+        for zone in changing:
+            await set_all_namespaces(client, zone, allowed=allowed, force=force)
+        flags.report("the settings are saved")
+        return 0
+
+    run_with_client(connection, prepare)
+    if changing and not flags.dry_run:
         if ask:
             require_confirmation()
         run_with_client(connection, write)

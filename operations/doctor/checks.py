@@ -14,6 +14,7 @@ from operations.doctor.finding import Finding, from_api_error, skipped
 from operations.doctor.installation import check_admission, check_crds, check_lease, check_providers, check_webhook
 from operations.doctor.published import check_published_servers
 from operations.doctor.rbac import check_rbac
+from operations.doctor.rebuild import check_rebuild
 from operations.doctor.storage import check_storage
 from operations.doctor.zones import check_delegations, check_dnssec, check_objects, check_servers
 from operations.record.access import Reader
@@ -48,6 +49,7 @@ def _build_all_checks(client: Client, namespace: str, system: str) -> dict[str, 
         "manager": lambda: _as_iterator(check_lease(client, system)),
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
+        "rebuild": lambda: check_rebuild(reader),
         "audit": lambda: check_records(reader),
         "servers": lambda: check_servers(client, system),
         "published servers": lambda: check_published_servers(reader, system),

@@ -30,6 +30,8 @@ from zonemodel.records import TYPES_BY_CODE, RecordType
 from zonemodel.records.model import NotTextError, name_text
 
 HERITAGE: Final = "heritage=external-dns"
+DEFAULT_OWNER_ID: Final = "default"
+"""The default of external-dns's `--txt-owner-id`."""
 TYPE_TEMPLATE: Final = "%{record_type}"
 REGISTRY_TYPES: Final = tuple(map(RecordType, ("AAAA", "A", "CNAME", "NS", "MX", "PTR", "SRV", "NAPTR", "TXT")))
 
@@ -150,7 +152,11 @@ class MigrationOptions:
 
 @dataclass(frozen=True, slots=True)
 class MigrationPlan:
-    """The generated manifests. `warnings` need the user's attention, and `notes` do not."""
+    """The generated manifests. `warnings` need the user's attention, and `notes` do not.
+
+    `owner_id` is that of the external-dns instance, which already tells this cluster apart from others. If the
+    plan covers several instances, it combines their IDs.
+    """
 
     domain: Fqdn
     manifests: tuple[Manifest, ...]
@@ -158,6 +164,7 @@ class MigrationPlan:
     notes: tuple[str, ...]
     owned: int
     untouched: int
+    owner_id: str
 
 
 def plan_migration(zone: SourceZone, options: MigrationOptions) -> MigrationPlan:
@@ -186,8 +193,9 @@ def plan_migration(zone: SourceZone, options: MigrationOptions) -> MigrationPlan
     if not options.apex_namespace and any((domain, kind) in unowned for kind in ADDRESS_TYPES):
         notes.append(f"{domain}: the apex has no registry entry; if a workload publishes it, pass --apex-namespace")
     untouched = unowned - {(each.txt_name, RecordType.TXT) for each in entries}
+    owner_id = options.owner_id or "-".join(sorted({each.owner for each in entries})) or DEFAULT_OWNER_ID
     return MigrationPlan(
-        domain, result.manifests, tuple(warnings), (*notes, *result.warnings), len(owned), len(untouched)
+        domain, result.manifests, tuple(warnings), (*notes, *result.warnings), len(owned), len(untouched), owner_id
     )
 
 

@@ -19,10 +19,14 @@ from controllers.providers.hosted.config import PROVIDER_NAME as HOSTED
 from controllers.providers.hosted.parameters import DEFAULT_NEGATIVE_TTL_S, parse_parameters
 from operations.record.values import InputError, parse_name
 from operations.zone.manifests import Manifest
+from operations.zone.tracking import track_ownership
+from ownership.errors import FormatError
+from ownership.naming import parse_writer_id
 from zonemodel.hosted_zone import SOATimers
 
 DEFAULT: Final = "default"
 NONE: Final = "none"
+OFF: Final = "off"
 _POLICIES: Final = ("Delete", "Retain")
 
 
@@ -171,6 +175,19 @@ def _parse_policy(text: str) -> str:
     return text.capitalize()
 
 
+def _parse_ownership(text: str) -> Manifest | None:
+    if text == OFF:
+        return None
+    try:
+        return track_ownership(parse_writer_id(text))
+    except FormatError as error:
+        raise ValueError(str(error)) from error
+
+
+def _format_ownership(value: Manifest) -> str:
+    return str(value.get("ownerID", OFF)) if value.get("mode") == "Snapshot" else OFF
+
+
 def _format_switch(value: bool) -> str:
     return "on" if value else "off"
 
@@ -272,6 +289,16 @@ ZONE_DELETION_POLICY: Final = Setting(
     choices=_POLICIES,
     providers=("route53", "cloudflare"),
 )
+OWNER_ID: Final = Setting(
+    "owner-id",
+    "Owner ID",
+    ("parameters", "ownership"),
+    _parse_ownership,
+    OFF,
+    "Notes in the zone which records belong to this installation, so that it can be rebuilt. No other may use the same ID.",
+    _format_ownership,
+    providers=RECORD_DELETION_POLICY.providers,
+)
 DNSSEC: Final = Setting(
     "dnssec", "DNSSEC", ("parameters", "dnssec", "enabled"), _parse_switch, "off", "", _format_switch
 )
@@ -280,7 +307,8 @@ SETTINGS: Final = {
     for each in (
         *(NAME_SERVERS, ALLOW_TRANSFER, NOTIFY),
         *SOA_SETTINGS,
-        *(CHANGE_GUARD, GUARD_MIN_RECORDS, DELETION_PROTECTION, RECORD_DELETION_POLICY, ZONE_DELETION_POLICY, DNSSEC),
+        *(CHANGE_GUARD, GUARD_MIN_RECORDS, DELETION_PROTECTION, RECORD_DELETION_POLICY, ZONE_DELETION_POLICY),
+        *(OWNER_ID, DNSSEC),
     )
 }
 

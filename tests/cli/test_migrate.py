@@ -15,6 +15,7 @@ import dns.rrset
 import pytest
 import yaml
 
+from controllers.providers.shared.ownership import OWNER_PATTERN, OwnershipParameter
 from operations.migrate.plan import Affix, parse_txt_name, parse_txt_value, txt_names
 from tests.cli.command import ROOT, Cli, Result, spawn
 from zonemodel.records import RecordType
@@ -88,7 +89,21 @@ def test_upsert_only_policy_adds_a_class_that_retains_records(zone_file: str) ->
     zone_class, zone, *_ = yaml.safe_load_all(run(*arguments, "--identity", "aws", "-n", "dns").stdout)
     assert zone_class["metadata"] == {"name": zone["spec"]["zoneClassRef"]["name"], "namespace": "dns"}
     assert zone_class["spec"]["identityRef"] == {"name": "aws"}
-    assert zone_class["spec"]["parameters"] == {"recordDeletionPolicy": "Retain"}
+    ownership = {"mode": "Snapshot", "ownerID": "other-prod"}
+    assert zone_class["spec"]["parameters"] == {"recordDeletionPolicy": "Retain", "ownership": ownership}
+
+
+@pytest.mark.parametrize("owner", ["other", "a=b", "x" * 100, "größe"])
+def test_generated_class_has_a_valid_and_stable_owner_id(zone_file: str, owner: str) -> None:
+    def generate(owner: str) -> OwnershipParameter:
+        arguments = ("--plan", "--zone-file", zone_file, "--policy", "upsert-only", "--identity", "aws")
+        zone_class = next(yaml.safe_load_all(run(*arguments, "--txt-owner-id", owner).stdout))
+        return OwnershipParameter.model_validate(zone_class["spec"]["parameters"]["ownership"])
+
+    ownership = generate(owner)
+    assert not ownership.validation_error
+    assert re.fullmatch(OWNER_PATTERN, ownership.owner or "")
+    assert generate(owner) == ownership != generate(f"{owner}2")
 
 
 def test_skipped_records_are_reported_with_reasons(zone_file: str) -> None:

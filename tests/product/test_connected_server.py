@@ -90,3 +90,18 @@ def test_zone_is_connected_edited_and_deleted_without_leftovers(site: Site) -> N
     assert site.objects() == nothing
     cli.ok("zone", "undelete", DOMAIN)
     cli.ok("verify", DOMAIN)
+
+
+def test_zone_that_is_connected_again_gets_its_records_back(site: Site) -> None:
+    cli, name = site.cli, f"www.{DOMAIN}"
+    cli.ok(*site.connect(DOMAIN))
+    cli.ok("record", "add", name, "A", "192.0.2.1")
+    cli.ok("zone", "delete", DOMAIN, "--keep-records", "--yes")
+
+    cli.ok(*site.connect(DOMAIN))
+    cli.ok("record", "add", name, "A", "192.0.2.2")
+    assert [each[3] for each in site.primary.records(DOMAIN) if each[0] == name] == ["192.0.2.2"]
+
+    cli.ok("zone", "set", DOMAIN, "--owner-id", "off", "--yes")
+    assert "ownership" not in cli.object("zoneclass", DOMAIN)["spec"]["parameters"]
+    assert "'a,b' is not valid" in cli.fails("zone", "set", DOMAIN, "--owner-id", "a,b", "--yes")

@@ -57,6 +57,20 @@ async def test_child_zone_is_delegated_when_that_is_turned_on(url: str, up: Up, 
 
 
 @pytest.mark.slow
+async def test_zone_is_opened_to_all_namespaces_and_closed(url: str, up: Up, cli: Cli, served_zone: str) -> None:
+    path = f"/zones/{cli.namespace}/zone/sharing"
+
+    async def grants() -> object:
+        return (await asyncio.to_thread(cli.object, "zone/zone"))["spec"].get("allowedRecordSets")
+
+    async with sign_in(url) as session:
+        assert "open to all namespaces" in (await session.send(path, {"allow-all-namespaces": "on"}))[1]
+        assert await grants() == [{"namespaces": {"from": "All"}}]
+        await session.send(path, {"allow-all-namespaces": "off"})
+        assert await grants() is None
+
+
+@pytest.mark.slow
 async def test_settings_change_only_the_edited_fields(url: str, up: Up, cli: Cli, served_zone: str) -> None:
     path, other = f"/zones/{cli.namespace}/zone/settings", f"other-{served_zone}"
     await asyncio.to_thread(cli.ok, "apply", "-f", "-", stdin=to_yaml(zone(other, "other")))

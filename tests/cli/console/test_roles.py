@@ -71,6 +71,7 @@ TABLE: Final = {
     "ZONE/withdrawals": Row(changes="admin", form={"name": "old", "address": "192.0.2.9"}),
     "ZONE/sources": Row(changes="namespace", form={"excludeNetworks": "private"}),
     "ZONE/delegation": Row(changes="namespace", form={"delegation": "on"}),
+    "ZONE/sharing": Row(changes="admin", form={"allow-all-namespaces": "on"}),
     "ZONE/settings": Row(changes="owner", form={"soa-refresh": "7777"}),
     "ZONE/keys": Row(changes="owner", form={"name": "router", "client": "nsupdate"}),
     "ZONE/dnssec": Row(changes="owner", form={"dnssec": "on"}),
