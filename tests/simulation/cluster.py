@@ -89,13 +89,15 @@ SMALL_SIZES: Final = {
 class Features:
     """What a cluster runs in addition to the hosted provider. A test starts faster with only what it needs.
 
-    `providers` are keys of BACKENDS, and `sources` are names of endpoint sources.
+    `providers` are keys of BACKENDS, and `sources` are names of endpoint sources. Without `conversion_apis`, the managers
+    convert endpoints in their own process.
     """
 
     providers: Collection[str] = ()
     sources: frozenset[str] = frozenset({"service"})
     gateway: bool = False
     second_gateway: bool = False
+    conversion_apis: bool = True
 
     @property
     def gateways(self) -> list[str]:
@@ -152,6 +154,7 @@ class Cluster:
         self._servers: dict[str, NameServer] = {}
         self._providers: list[EnabledProvider] = []
         self._api: _Api | None = None
+        self._has_webhooks = True
 
     # The API
 
@@ -258,7 +261,21 @@ class Cluster:
                 self.listeners.append(backend.on_api_write)
         for each in REGISTRATIONS:
             if each.name in enabled:
-                self._providers.append(replace(enabled[each.name], endpoint=each.endpoint))
+                served = replace(enabled[each.name], endpoint=each.endpoint)
+                local = replace(enabled[each.name], local_endpoint=each.endpoint)
+                self._providers.append(served if self.features.conversion_apis else local)
+
+    def remove_managers(self) -> None:
+        """Remove the managers and their webhooks, as `helm uninstall` does."""
+        self._has_webhooks = False
+        for name in MANAGERS:
+            self.processes.pop(name).kill()
+
+    def restore_managers(self) -> None:
+        for name in MANAGERS:
+            self._start(name)
+        self.world.poll_until(lambda: any(each.is_ready() for each in self._managers.values()), "a ready manager")
+        self._has_webhooks = True
 
     def stop(self) -> None:
         for process in list(self.world.processes):
@@ -309,6 +326,8 @@ class Cluster:
 
     async def _admit(self, path: str, review: Object) -> Object:
         """Send a review to a ready manager. As in the chart, a write fails if none answers."""
+        if not self._has_webhooks:
+            return {"response": {"uid": review["request"]["uid"], "allowed": True}}
         ready = [name for name, manager in self._managers.items() if manager.is_ready() and self._is_responsive(name)]
         if ready:
             name = self.world.scheduler.choice(ready)

@@ -260,7 +260,7 @@ def adoption_needs_permission(trial: Trial) -> None:
 
 def adopt_foreign_zone(site: Site, view: View, change: Change) -> None:
     """Create a zone at the provider, and try to adopt it and its record as the author of `change`."""
-    backend, adoption = site.cluster.backends[view.provider], _create_at_provider(view)
+    backend, adoption = site.cluster.backends[view.provider], create_at_provider(view)
     name = f"{FOREIGN}.{view.domain}"
     backend.set_addresses(view.domain, name, FOREIGN_ADDRESS)
     record_set = view.record_set(change)
@@ -270,12 +270,51 @@ def adopt_foreign_zone(site: Site, view: View, change: Change) -> None:
     )
 
 
-def _create_at_provider(view: View) -> Object:
+def create_at_provider(view: View) -> Object:
     """Create a zone without dns-api, and return the fields with which a Zone adopts it."""
     backend = view.cluster.backends[view.provider]
     backend.prepare_zone(view.domain)
     create_zone = getattr(backend, "create_zone", None)
     return {"adoption": create_zone(view.domain)} if create_zone else {}
+
+
+# Namespaces and the way out
+
+
+def delete_namespace(cluster: Cluster, name: str) -> Object:
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+    cluster.delete(namespace)
+    return namespace
+
+
+def wait_until_gone(cluster: Cluster, manifest: Object) -> None:
+    cluster.world.poll_until(partial(_is_gone, cluster, manifest), lambda: f"the deletion of {cluster.get(manifest)}")
+
+
+@promise()
+def generated_record_goes_with_its_namespace(trial: Trial) -> None:
+    """Neither deletion protection nor the change guard holds up the namespace of an application."""
+    cluster = trial.cluster
+    safeguards = {"deletionProtection": True, "changeGuard": {"maxPercent": 1, "minRecords": 0}}
+    cluster.patch(trial.view.zone_class(), {"spec": safeguards})
+    trial.publish(SHOP, "preview")
+    cluster.world.sleep(QUIET_S)  # The guard counts only Programmed records.
+    wait_until_gone(cluster, delete_namespace(cluster, SHOP))
+    assert trial.view.answers("preview") == only()
+    wait_until_programmed(cluster, trial.view.zone())
+
+
+@promise()
+def uninstall_keeps_the_records(trial: Trial) -> None:
+    """After `dns-api uninstall`, every namespace can be deleted, and the provider still has the records."""
+    cluster = trial.cluster
+    published = trial.publish(SHOP, "www")
+    cluster.remove_managers()
+    cluster.cli.ok("uninstall")
+    for name in (SHOP, PLATFORM):
+        wait_until_gone(cluster, delete_namespace(cluster, name))
+    trial.assert_stays("www", published.value)
+    assert trial.view.answers(ANCHOR) == only(ANCHOR_ADDRESS)
 
 
 # Views and signing
@@ -756,7 +795,7 @@ def two_owners_share_a_name(trial: Trial) -> None:
 def _share_zone(provider: str, **owners: Cluster) -> list[View]:
     """Create a zone at the provider, and a Zone with ownership tracking for it in each installation."""
     views = [View(cluster, "shared", "shared.test", provider) for cluster in owners.values()]
-    adoption = _create_at_provider(views[0])
+    adoption = create_at_provider(views[0])
     for owner, view in zip(owners, views, strict=True):
         zone_class = view.zone_class()
         zone_class["spec"]["parameters"]["ownership"] = {"mode": "Snapshot", "ownerID": owner}

@@ -50,6 +50,12 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
         ("import", "rollback", "restore"),
         "They write ordinary RecordSets. tests/cli/test_record_edits.py runs commands on a disabled one.",
     ),
+    **_cells(
+        "generated_record_goes_with_its_namespace",
+        (each for each in PATHS if each not in _SOURCES),
+        "Deletion protection applies to the records that no source generates.",
+    ),
+    **_cells("uninstall_keeps_the_records", _WRITERS, "The built-in name servers go with the installation."),
     **_cells("edit_leaves_no_gap", "reverse", "The old and the new address have separate PTR records."),
     **_cells("edit_leaves_no_gap", "external", "An operator changes the records, one at a time."),
     **_cells("programmed_is_true", "secondary", "A transferred record has no object that could report it."),

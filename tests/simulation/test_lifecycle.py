@@ -1,0 +1,274 @@
+"""The life of an installation: preview namespaces, a rebuild from the same manifests, and the ways out."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+
+from controllers.api.derived import has_source_beside_it
+from controllers.api.endpoint_group import (
+    ADOPTION_ANNOTATION,
+    ENDPOINT_MANAGER,
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    ENDPOINT_RECORD_SETS,
+    MANAGED_BY_LABEL,
+    OWNER_NAME_LABEL,
+    OWNER_NAMESPACE_LABEL,
+)
+from controllers.api.group import CORE_FINALIZER, NAMESPACES, PROVIDER_FINALIZER, RECORD_SETS, ZONE_UNITS, ZONES
+from kube.errors import Forbidden
+from operations.record.store import guard_message
+from operations.uninstall import STOP_TIMEOUT_S
+from tests.simulation.cluster import Cluster, Features, Object, run_cluster
+from tests.simulation.hostile import with_metadata
+from tests.simulation.neighbor import run_neighbor
+from tests.simulation.paths import PATHS
+from tests.simulation.promises import QUIET_S, create_at_provider, delete_namespace, wait_until_gone
+from tests.simulation.site import (
+    ANCHOR,
+    ANCHOR_ADDRESS,
+    HOSTED,
+    OUTSIDER,
+    PLATFORM,
+    SHOP,
+    Change,
+    Site,
+    create_namespaces,
+    only,
+    wait_until_programmed,
+)
+
+pytestmark = pytest.mark.slow
+
+INGRESS = PATHS["ingress"]
+WRITING_PROVIDERS = ("route53", "cloudflare", "rfc2136", "webhook")
+
+
+def features(provider: str) -> Features:
+    """Return the features of the recommended chart values, which have no conversion APIs."""
+    return replace(INGRESS.features, providers=() if provider == HOSTED else (provider,), conversion_apis=False)
+
+
+@contextmanager
+def run_site(provider: str = HOSTED) -> Iterator[Site]:
+    """Run a zone with deletion protection."""
+    with run_cluster(features(provider)) as cluster:
+        create_namespaces(cluster)
+        cluster.delete(*cluster.list(ENDPOINT_PROVIDER_CAPABILITIES))
+        site = Site(cluster, "example", provider)
+        site.create()
+        cluster.patch(site.public.zone_class(), {"spec": {"deletionProtection": True}})
+        yield site
+        assert cluster.world.logged_errors() == ""
+
+
+def publish(site: Site, author: str, label: str) -> Change:
+    change = site.change(author, label)
+    assert INGRESS.publish(site, change)
+    site.public.wait_for(label, change.value)
+    return change
+
+
+def wait_until_blocked(site: Site, text: str) -> None:
+    def message() -> str:
+        return guard_message(site.cluster.get(site.public.zone()) or {})
+
+    site.cluster.world.poll_until(lambda: text in message(), lambda: f"{text!r} in {message()!r}")
+
+
+def findings(cluster: Cluster) -> list[tuple[str, str]]:
+    """Return the results and messages of doctor's rebuild check."""
+    found = json.loads(cluster.cli.run("doctor", "-o", "json").stdout)["findings"]
+    return [(each["result"], each["message"]) for each in found if each["check"] == "rebuild"]
+
+
+# Namespaces
+
+
+def test_only_the_hand_written_record_of_a_deleted_namespace_is_protected() -> None:
+    with run_site() as site:
+        cluster, view = site.cluster, site.public
+        publish(site, SHOP, "app")
+        written = site.change(SHOP, "db")
+        cluster.apply(view.record_set(written))
+        wait_until_programmed(cluster, view.record_set(written))
+        labels = {MANAGED_BY_LABEL: ENDPOINT_MANAGER, OWNER_NAMESPACE_LABEL: SHOP, OWNER_NAME_LABEL: "app"}
+        with pytest.raises(Forbidden, match="was not generated"):
+            cluster.apply(with_metadata(view.record_set(written), {"labels": labels}))
+
+        delete_namespace(cluster, SHOP)
+        view.wait_for("app")
+        wait_until_blocked(site, f"namespace {SHOP} would delete 1 record sets")
+        with pytest.raises(Forbidden, match="was not generated"):
+            cluster.patch(view.record_set(written), {"metadata": {"labels": labels}})
+        cluster.world.sleep(QUIET_S)
+        assert view.answers("db") == only(written.value)
+
+
+@pytest.mark.parametrize(("rdtype", "value"), [("TXT", "token"), ("CNAME", "acme.example.net")])
+def test_unfinished_acme_challenge_is_not_protected_but_its_delegation_is(rdtype: str, value: str) -> None:
+    with run_site() as site:
+        cluster, view = site.cluster, site.public
+        grant = {"namespaces": {"from": "All"}, "records": [{"name": {"pattern": ".*"}, "types": [rdtype]}]}
+        cluster.apply(view.zone(allowedRecordSets=[grant]))
+        challenge = view.record_set(Change(SHOP, "challenge", value, rdtype))
+        challenge["spec"]["name"] = "_acme-challenge.app"
+        cluster.apply(challenge)
+        wait_until_programmed(cluster, challenge)
+
+        namespace = delete_namespace(cluster, SHOP)
+        if rdtype == "TXT":
+            wait_until_gone(cluster, namespace)
+        else:
+            wait_until_blocked(site, f"namespace {SHOP} would delete 1 record sets")
+
+
+def test_namespace_for_the_record_sets_of_others_is_protected() -> None:
+    """With `endpoint.recordSetNamespace`, the sources outlive the namespace of their RecordSets."""
+    labels = {MANAGED_BY_LABEL: ENDPOINT_MANAGER, OWNER_NAMESPACE_LABEL: SHOP, OWNER_NAME_LABEL: "app"}
+    assert has_source_beside_it(SHOP, labels)
+    assert not has_source_beside_it("generated", labels)
+
+
+@pytest.mark.parametrize("deleted", ["Zone", "namespace"])
+def test_generated_records_are_protected_with_their_zone(deleted: str) -> None:
+    with run_site() as site:
+        changes = [publish(site, SHOP, "app"), publish(site, PLATFORM, "portal")]
+        if deleted == "Zone":
+            site.cluster.delete(site.public.zone())
+        else:
+            delete_namespace(site.cluster, PLATFORM)
+        wait_until_blocked(site, "deletion protection")
+        site.cluster.world.sleep(QUIET_S)
+        assert [site.public.answers(each.label) for each in changes] == [only(each.value) for each in changes]
+
+
+def test_one_setting_lets_every_namespace_publish() -> None:
+    with run_site() as site:
+        cluster, view = site.cluster, site.public
+        command = ("zone", "set", site.domain, "-n", PLATFORM, "--yes")
+
+        def grants() -> list[Object]:
+            return list((cluster.get(view.zone()) or {})["spec"]["allowedRecordSets"])
+
+        before = grants()
+        cluster.cli.ok(*command, "--allow-all-namespaces", "--dry-run")
+        assert grants() == before
+        cluster.cli.ok(*command, "--allow-all-namespaces")
+        assert "unchanged" in cluster.cli.ok(*command, "--allow-all-namespaces")
+        assert grants() == [*before, {"namespaces": {"from": "All"}}]
+        assert "all namespaces" in cluster.cli.ok("zone", "show", site.domain, "-n", PLATFORM)
+        published = publish(site, OUTSIDER, "api.pr-1")
+        INGRESS.publish(site, site.change(OUTSIDER, ANCHOR))
+
+        cluster.cli.ok(*command, "--no-allow-all-namespaces")
+        assert grants() == before
+        cluster.world.sleep(1.0)
+        INGRESS.publish(site, site.change(OUTSIDER, published.label))
+        cluster.world.sleep(QUIET_S)
+        assert view.answers(published.label) == only(published.value)
+        assert view.answers(ANCHOR) == only(ANCHOR_ADDRESS)
+
+
+# Rebuilds
+
+
+@pytest.mark.parametrize("provider", WRITING_PROVIDERS)
+def test_rebuilt_cluster_updates_the_names_of_its_ingresses(provider: str) -> None:
+    """Tracking is turned on after the name was published, as by a user who follows doctor's advice."""
+    with run_cluster(features(provider)) as cluster:
+        create_namespaces(cluster)
+        site = Site(cluster, "example", provider)
+        zone = site.public_zone()
+        zone["spec"] |= create_at_provider(site.public)
+        zone["metadata"]["annotations"] = {ADOPTION_ANNOTATION: "enabled"}  # As `migrate external-dns` leaves it.
+        cluster.apply(site.public.zone_class(), zone)
+        publish(site, SHOP, "web")
+        ((result, message),) = findings(cluster)
+        assert (result, "does not track ownership" in message) == ("warning", True)
+
+        cluster.cli.ok("zone", "set", site.domain, "-n", PLATFORM, "--owner-id", "prod", "--yes")
+        assert [result for result, _ in findings(cluster)] == ["ok"]
+        cluster.world.sleep(QUIET_S)
+        zone_class = site.public.zone_class() | {"spec": (cluster.get(site.public.zone_class()) or {})["spec"]}
+        cluster.remove_managers()
+
+        with run_neighbor(cluster) as rebuilt:
+            create_namespaces(rebuilt)
+            rebuilt.apply(zone_class, zone)
+            again = Site.of(replace(site.public, cluster=rebuilt))
+            assert INGRESS.publish(again, Change(SHOP, "web", "192.0.2.220"))
+            again.public.wait_for("web", "192.0.2.220")
+
+
+def test_doctor_warns_about_a_cloud_zone_whose_id_is_only_in_its_status() -> None:
+    with run_site("route53") as site:
+        site.cluster.cli.ok("zone", "set", site.domain, "-n", PLATFORM, "--owner-id", "prod", "--yes")
+        ((result, message),) = findings(site.cluster)
+        assert (result, "would not find it" in message) == ("warning", True)
+
+        zone_id = (site.cluster.get(site.public.zone()) or {})["status"]["provider"]["data"]["hostedZoneID"]
+        site.cluster.patch(site.public.zone(), {"spec": {"adoption": {"hostedZoneId": zone_id}}})
+        wait_until_programmed(site.cluster, site.public.zone())
+        assert [result for result, _ in findings(site.cluster)] == ["ok"]
+
+
+# The ways out
+
+
+@pytest.mark.parametrize("provider", WRITING_PROVIDERS)
+def test_released_zone_keeps_the_names_of_ingresses(provider: str) -> None:
+    with run_site(provider) as site:
+        cluster = site.cluster
+        publish(site, SHOP, "app")
+        changes = [publish(site, SHOP, "app"), publish(site, PLATFORM, "portal")]
+        command = ("zone", "delete", site.domain, "-n", PLATFORM, "--keep-records", "--yes")
+        cluster.cli.ok(*command, "--dry-run")
+        cluster.cli.ok(*command)
+
+        cluster.world.sleep(QUIET_S)
+        assert [cluster.list(ref) for ref in (ZONES, ZONE_UNITS, RECORD_SETS)] == [[], [], []]
+        wait_until_gone(cluster, delete_namespace(cluster, SHOP))
+        assert [site.public.answers(each.label) for each in changes] == [only(each.value) for each in changes]
+
+
+def finalizers(cluster: Cluster) -> set[str]:
+    objects = (each for ref in (ZONES, ZONE_UNITS, RECORD_SETS, ENDPOINT_RECORD_SETS) for each in cluster.list(ref))
+    return {name for each in objects for name in each["metadata"].get("finalizers", ())}
+
+
+def test_uninstall_refuses_while_a_manager_runs() -> None:
+    with run_site() as site:
+        cluster, started = site.cluster, site.cluster.world.now
+        before = finalizers(cluster)
+        assert "is still running" in cluster.cli.fails("uninstall")
+        assert STOP_TIMEOUT_S <= cluster.world.now - started < STOP_TIMEOUT_S + 10
+        assert finalizers(cluster) == before
+
+
+def test_uninstall_releases_a_stuck_namespace_and_can_be_undone() -> None:
+    with run_site("route53") as site:
+        cluster = site.cluster
+        published = publish(site, SHOP, "blog")
+        anchor = site.public.record_set(Change(PLATFORM, ANCHOR, ANCHOR_ADDRESS))
+        cluster.patch(anchor, {"metadata": {"finalizers": [CORE_FINALIZER, "example.com/backup"]}})
+        everything = {CORE_FINALIZER, PROVIDER_FINALIZER, "example.com/backup"}
+        cluster.remove_managers()
+        namespace = delete_namespace(cluster, SHOP)
+
+        assert "would remove the finalizers of 2 RecordSets" in cluster.cli.ok("uninstall", "--dry-run")
+        assert finalizers(cluster) == everything
+        assert cluster.find(NAMESPACES, name=SHOP) is not None
+        cluster.cli.ok("uninstall")
+        assert finalizers(cluster) == {"example.com/backup"}
+        wait_until_gone(cluster, namespace)
+        assert "removed" not in cluster.cli.ok("uninstall")
+
+        cluster.restore_managers()
+        cluster.world.poll_until(lambda: finalizers(cluster) == everything, "the finalizers to return")
+        publish(site, PLATFORM, "portal")
+        assert site.public.answers("blog") == only(published.value)
