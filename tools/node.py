@@ -25,7 +25,7 @@ import dns.rcode
 import dns.rdatatype
 import dns.rrset
 
-from tools.conda_tools import PREFIX
+from tools.conda_tools import PREFIX, download_or_exit
 from tools.control_plane import HOST, ControlPlane
 from tools.polling import poll_until
 from tools.process import ROOT, ManagedProcess
@@ -34,6 +34,8 @@ KUBERNETES: Final = PREFIX / "bin"
 PROGRAMS: Final = PREFIX / "node"
 DEBIAN_PACKAGES: Final = ("containerd", "runc", "containernetworking-plugins")
 """Unpacked instead of installed, because they would start a service and conflict with Docker's packages."""
+COREDNS_PACKAGE: Final = "coredns==1.8.4"
+COREDNS: Final = PROGRAMS / "coredns" / "bin" / "coredns"
 CERT_MANAGER_SOURCE: Final = ROOT / "tools" / "cert-manager"
 
 # These paths exist only in the sandbox.
@@ -89,7 +91,7 @@ PROXY_ARGS: Final = (
 
 
 def install_programs() -> None:
-    """Download the container runtime and build cert-manager, unless they are up to date."""
+    """Download the container runtime and CoreDNS, and build cert-manager, unless they are up to date."""
     if not (PROGRAMS / "usr").exists():
         print(f"==> {', '.join(DEBIAN_PACKAGES)}", flush=True)
         PROGRAMS.mkdir(exist_ok=True)
@@ -99,6 +101,7 @@ def install_programs() -> None:
             for package in Path(folder).glob("*.deb"):
                 subprocess.run(["dpkg", "--extract", package, folder], check=True)
             Path(folder, "usr").rename(PROGRAMS / "usr")
+    download_or_exit([COREDNS_PACKAGE], COREDNS.parents[1], "The pod tests need it for CoreDNS.")
     print("==> cert-manager", flush=True)
     # Without optimization, the first build takes half as long. Go skips later builds if nothing has changed.
     _go("build", "-buildvcs=false", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w", f"-o={PROGRAMS}/cert-manager")

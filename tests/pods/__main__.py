@@ -38,8 +38,9 @@ FILES: Final = (
     "access",
     "sidecars",
     "uninstall",
+    "lifecycle",
 )
-"""The test files in the order in which they run. They share one release, which the last one removes."""
+"""The test files in the order in which they run. All but the last share one release, which `uninstall` removes."""
 TARGETS: Final = ("server", "manager")
 OUTPUT: Final = ROOT / "build" / "pods"
 SANDBOX_PID: Final = OUTPUT / "sandbox.pid"

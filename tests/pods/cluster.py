@@ -7,7 +7,7 @@ import json
 import os
 import shlex
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -117,8 +117,8 @@ class Cluster:
         assert result.code == 0, result.stderr
         self.wait_until_available()
 
-    def wait_until_available(self) -> None:
-        self.wait_for_rollout(*COMPONENTS)
+    def wait_until_available(self, components: Iterable[str] = COMPONENTS) -> None:
+        self.wait_for_rollout(*components)
         wait_until(self._admits_objects, "the API server to reach the webhook")
 
     def _admits_objects(self) -> bool:
