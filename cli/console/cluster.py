@@ -7,9 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
+from urllib.parse import quote
 
 from cli.connection import Connection
 from cli.console.traffic import Traffic
+from controllers.api.endpoint import EndpointReason, HostnameState
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
 from controllers.api.group import RECORD_SETS, ZONE_UNITS
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from kube.errors import KubeError
@@ -18,6 +21,7 @@ from kube.objects import ObjectKey, ResourceRef
 from operations.api.conditions import find_condition, get_conditions
 from operations.api.identity import Identity, read_identity
 from operations.doctor.finding import load_runbook
+from operations.hostnames import RequestedHostname, list_endpoints, requested_hostnames
 from operations.record.access import Reader, is_partial
 from operations.record.apex import ApexRecord, read_apex_records
 from operations.record.store import DISABLED, LIVE, NEEDS_CONFIRMATION, Record, list_records, summarize_status
@@ -26,12 +30,13 @@ from operations.zone.approval import guard_hash, guard_reason
 from operations.zone.manifests import Manifest, zone_ref_key
 from operations.zone.secondary import secondary_status
 from standalone.tokens import Role
+from zonemodel.name import is_at_or_below
 
 IN_PROGRESS: Final = frozenset({"Pending", "Deleting", "Reconciling", "ProviderChangePending"})
 
 
 class Cluster(Reader):
-    """A reader that caches RecordSets and ZoneUnits, so that refreshing a large zone does not load the API server."""
+    """A reader that caches the numerous kinds, so that refreshing a large zone does not load the API server."""
 
     def __init__(self, connection: Connection, namespace: str | None, system_namespace: str) -> None:
         super().__init__(connection.client, namespace or connection.namespace)
@@ -44,7 +49,7 @@ class Cluster(Reader):
         self._watches: dict[tuple[ResourceRef, str], tuple[Informer[Manifest], asyncio.Task[KubeError | None]]] = {}
 
     async def list_objects(self, ref: ResourceRef, namespace: str = "") -> list[Manifest]:
-        if ref not in (RECORD_SETS, ZONE_UNITS):
+        if ref not in (RECORD_SETS, ZONE_UNITS, ENDPOINT_RECORD_SETS):
             return await super().list_objects(ref, namespace)
         if (ref, namespace) not in self._watches or self._watches[ref, namespace][1].done():
             informer = Informer[Manifest](self.client, ref, dict, namespace=namespace, on_status=_raise_error)
@@ -110,6 +115,13 @@ class Cluster(Reader):
             return any(zone_ref_key(each) == ObjectKey.parse(zone) for each in listed)
         return False
 
+    async def hostname_problems(self, domain: str | None = None) -> list[Problem]:
+        """Return the problems of requested hostnames, optionally only those at or below a domain."""
+        requested = (each for endpoint in await list_endpoints(self) for each in requested_hostnames(endpoint))
+        found = [each for each in requested if each.needs_action or each.reason == EndpointReason.NO_TARGETS]
+        found.sort(key=lambda each: (each.state == HostnameState.WAITING, each.hostname))
+        return [_explain_hostname(each) for each in found if domain is None or is_at_or_below(each.hostname, domain)]
+
     async def records(self, *zones: Manifest) -> list[Record]:
         listed = await self.list_record_sets([ObjectKey.parse(each) for each in zones])
         records = await list_records(self.client, zones, self.namespace, listed)
@@ -173,6 +185,12 @@ def find_problems(zone: Manifest, records: Sequence[Record]) -> list[Problem]:
             Problem(domain, "Clock", jump, "Check that the manager's clock is right now.", f"{path}/dnssec")
         )
     return problems
+
+
+def _explain_hostname(requested: RequestedHostname) -> Problem:
+    message = f"Requested by {requested.source}. {requested.reason}: {requested.message}"
+    path = f"/trace?name={quote(requested.hostname)}"
+    return Problem(requested.hostname, requested.state, message, requested.fix, path)
 
 
 def _explain(objects: Iterable[tuple[str, Manifest, str]]) -> Iterator[Problem]:

@@ -34,6 +34,7 @@ from zonemodel.records.rdata import MAX_PARTS, MAX_TEXT_CHARS, is_too_large, par
 MAX_HOSTNAMES: Final = 500
 MAX_TARGETS: Final = 100
 MAX_ORIGINS: Final = 16
+MAX_STATE_MESSAGE_CHARS: Final = 320
 EXPECTED_RECORDS_SIZE: Final = (
     f"records with at most {MAX_TEXT_CHARS} characters and {MAX_PARTS} fields, labels and list items in total"
 )
@@ -62,6 +63,9 @@ class EndpointReason(StrEnum):
     ROUTE_NOT_ACCEPTED = "RouteNotAccepted"
     NO_MATCHING_LISTENER = "NoMatchingListener"
     UNSUPPORTED_ANNOTATION = "UnsupportedAnnotation"
+    NO_TARGETS = "NoTargets"
+    INVALID_TARGET = "InvalidTarget"
+    SOURCE_DISABLED = "SourceDisabled"
     TARGET_CONFLICT = "TargetConflict"
     AMBIGUOUS_ZONE = "AmbiguousZone"
     NOT_SELECTED = "NotSelected"
@@ -82,7 +86,9 @@ class EndpointReason(StrEnum):
     CONVERSION_FAILED = "EndpointRecordSetConversionFailed"
 
 
-UNKNOWN_REASONS: Final = frozenset({EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED})
+UNKNOWN_REASONS: Final = frozenset(
+    {EndpointReason.CONVERSION_UNAVAILABLE, EndpointReason.NAMESPACE_NOT_RESOLVED, EndpointReason.NO_TARGETS}
+)
 """Transient reasons, reported with status Unknown. Other failures are reported with status False."""
 
 
@@ -359,9 +365,9 @@ class EndpointRecordSetSpec(Model):
     hostnames: Annotated[
         tuple[str, ...],
         Field(
-            min_length=1,
             max_length=MAX_HOSTNAMES,
-            description="Fully qualified hostnames, in lowercase and without a trailing dot. The first label may be *.",
+            description="Fully qualified hostnames, in lowercase and without a trailing dot. The first label may be *. "
+            "Empty only if the object's source can publish none of its hostnames.",
             json_schema_extra=_SET,
         ),
     ]
@@ -435,10 +441,48 @@ class HostnameRecordSet(Model):
     conditions: Conditions = ()
 
 
+class HostnameState(StrEnum):
+    """Whether DNS has what a source requests for a hostname."""
+
+    LIVE = "Live"
+    WAITING = "Waiting"
+    REFUSED = "Refused"
+    FROZEN = "Frozen"
+
+
+class Publication(Model):
+    """The state of a hostname, with its reason and fix."""
+
+    state: Annotated[
+        HostnameState,
+        Field(
+            description="Live: published as requested. Waiting: not yet. Refused: not until someone acts. "
+            "Frozen: earlier records stay published, but are not updated."
+        ),
+    ]
+    reason: Annotated[str, Field(description="Machine-readable reason for the state, in CamelCase.")]
+    message: Annotated[str | None, Field(description="Why the hostname is not live.")] = None
+    fix: Annotated[str | None, Field(description="What makes the hostname live.")] = None
+    since: Annotated[
+        str | None,
+        Field(
+            description="When the hostname became live or, if it is not live, when that began (RFC 3339).",
+            json_schema_extra={"format": "date-time"},
+        ),
+    ] = None
+
+    @property
+    def is_live(self) -> bool:
+        return self.state is HostnameState.LIVE
+
+
 class HostnameStatus(Model):
     """The observed state of one hostname."""
 
     hostname: Annotated[str, Field(description="The hostname.")]
+    publication: Annotated[
+        Publication | None, Field(description="State of the hostname. Omitted if it is outside all Zones.")
+    ] = None
     zone: Annotated[
         HostnameZone | None, Field(description="Zone that contains the hostname, or the oldest of several.")
     ] = None

@@ -29,4 +29,4 @@ RETIREMENT_ANNOTATION: Final = f"{ENDPOINT_GROUP}/retirement"
 In a hosted zone, they get one only if it is `enabled`.
 """
 OMITTED_HOSTNAMES_ANNOTATION: Final = f"{ENDPOINT_GROUP}/left-out"
-"""EndpointRecordSet annotation with the hostnames that its source skipped and the reasons, as JSON."""
+"""EndpointRecordSet annotation with the hostnames that its source skipped or froze, and the reasons, as JSON."""

@@ -100,7 +100,7 @@ GUARD_HELD_ZONES: Final = Gauge(
 )
 UNPROGRAMMED: Final = Gauge(
     "dns_api_unprogrammed_objects",
-    "Number of Zones and RecordSets that are not Programmed, by reason.",
+    "Number of Zones and RecordSets that are not Programmed, and of requested hostnames that are not live, by reason.",
     ("kind", "reason"),
 )
 UNPROGRAMMED_SECONDS: Final = Gauge(

@@ -44,6 +44,7 @@ spec:
               hostnames:
                 type: array
                 description: Fully qualified hostnames, in lowercase and without a trailing dot. The first label may be *.
+                  Empty only if the object's source can publish none of its hostnames.
                 maxItems: 500
                 x-kubernetes-list-type: set
                 items:
@@ -331,6 +332,35 @@ spec:
                     hostname:
                       type: string
                       description: The hostname.
+                    publication:
+                      type: object
+                      description: State of the hostname. Omitted if it is outside all Zones.
+                      required:
+                      - state
+                      - reason
+                      properties:
+                        state:
+                          type: string
+                          description: 'Live: published as requested. Waiting: not yet. Refused: not until someone acts. Frozen:
+                            earlier records stay published, but are not updated.'
+                          enum:
+                          - Live
+                          - Waiting
+                          - Refused
+                          - Frozen
+                        reason:
+                          type: string
+                          description: Machine-readable reason for the state, in CamelCase.
+                        message:
+                          type: string
+                          description: Why the hostname is not live.
+                        fix:
+                          type: string
+                          description: What makes the hostname live.
+                        since:
+                          type: string
+                          format: date-time
+                          description: When the hostname became live or, if it is not live, when that began (RFC 3339).
                     zone:
                       type: object
                       description: Zone that contains the hostname, or the oldest of several.

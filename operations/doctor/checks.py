@@ -11,6 +11,7 @@ from operations.api.identity import has_role
 from operations.doctor.audit import check_records
 from operations.doctor.features import check_features
 from operations.doctor.finding import Finding, from_api_error, skipped
+from operations.doctor.hostnames import check_hostnames
 from operations.doctor.installation import check_admission, check_crds, check_lease, check_providers, check_webhook
 from operations.doctor.published import check_published_servers
 from operations.doctor.rbac import check_rbac
@@ -48,6 +49,7 @@ def _build_all_checks(client: Client, namespace: str, system: str) -> dict[str, 
         "manager": lambda: _as_iterator(check_lease(client, system)),
         "features": lambda: check_features(reader, system),
         "objects": lambda: check_objects(reader),
+        "hostnames": lambda: check_hostnames(reader),
         "audit": lambda: check_records(reader),
         "servers": lambda: check_servers(client, system),
         "published servers": lambda: check_published_servers(reader, system),

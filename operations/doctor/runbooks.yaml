@@ -140,6 +140,9 @@ InvalidRegion:
 InvalidSecretRef:
   meaning: The Secret reference is incomplete.
   action: Set both `name` and `key` in `spec.accessToken.secretRef`.
+InvalidTarget:
+  meaning: None of the source's targets for the hostname is valid, so its records stay as they are.
+  action: Correct the target that the message names.
 InvalidWaiver:
   meaning: The waiver does not match any RecordWithdrawal.
   action: Compare the waiver's `claimRef`, `specDigest` and `address` with the RecordWithdrawal. The spec is immutable, so
@@ -167,6 +170,9 @@ NamespaceNotResolved:
 NoMatchingListener:
   meaning: No Gateway listener that allows the route matches the hostname.
   action: Add a listener for the hostname, or correct the HTTPRoute.
+NoTargets:
+  meaning: The source of the hostname has no address.
+  action: Check that its load balancer, Gateway or Pods have an address, or set a target annotation.
 NotAccepted:
   meaning: The RecordWithdrawal has not been accepted.
   action: Check its Accepted condition.
@@ -276,6 +282,9 @@ NotSelected:
 AddressesExcluded:
   meaning: Every address of the source is in a network that the Zone excludes.
   action: Give the source a public address or a target annotation, or publish it in an internal Zone.
+SourceDisabled:
+  meaning: The source for this type of Service is not enabled.
+  action: Enable the source that the message names, or set a target annotation on the Service.
 SourceUnknown:
   meaning: A Zone has selectors, but the EndpointRecordSet does not record the class or labels that they need.
   action: Enable the source that generated it, update the CRDs, or remove labels from its routes.

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from kube.text import pluralize
 from operations.escaping import escape_line
+from operations.hostnames import RequestedHostname
 from operations.table import wrap
 from operations.trace.sources import SourceDecision
 
@@ -89,6 +90,7 @@ class Trace:
     paths: Sequence[Path]
     sources: Sequence[SourceDecision] = ()
     uses: Sequence[Use] | None = None
+    requests: Sequence[RequestedHostname] = ()
 
     @property
     def status(self) -> Status:
@@ -135,15 +137,18 @@ class Trace:
             yield from wrap(f"{use.name} {use.type} in Zone {use.zone} (owner: {use.owner})", _label("used by"))
         if hidden := len(uses[MAX_PRINTED_USES:]):
             yield from wrap(f"{hidden:,} more; see `dns-api record list --value {self.name}`", _label("used by"))
+        for request in self.requests:
+            fix = f". Fix: {request.fix}" if request.fix else ""
+            yield from wrap(f"{request.source}: {request.summary}{fix}", _label("source"))
         for each in self.sources:
-            place = f" in Zone {each.zone}" if each.zone else ""
-            yield from wrap(f"{each.source}{place}: {each.reason}: {each.message} {each.warning}", _label("source"))
+            decision = f"{each.source} in Zone {each.zone}: {each.reason}: {each.message} {each.warning}"
+            yield from wrap(decision, _label("source"))
         for path in self.paths:
             if len(self.paths) > 1:
                 yield f"Zone {path.zone}:"
             for step in path.steps:
                 yield from wrap(step.sentence, _label(step.status if step.status in _QUIET else step.status.upper()))
-        if uses or self.sources or self.paths:
+        if uses or self.requests or self.sources or self.paths:
             yield ""
         yield self.conclusion
 

@@ -13,7 +13,7 @@ from typing import Final
 import dns.exception
 import dns.name
 
-from controllers.api.endpoint import RESOLVED
+from controllers.api.endpoint import HostnameState
 from controllers.api.group import ZONES
 from controllers.probe.address import Address
 from kube.errors import Forbidden
@@ -21,6 +21,7 @@ from kube.objects import ObjectKey
 from kube.ratelimit import map_concurrently
 from kube.text import format_list
 from operations.audit import audit_zones
+from operations.hostnames import RequestedHostname, list_endpoints
 from operations.progress import ProgressCallback, ignore_progress
 from operations.record.access import Reader
 from operations.record.apex import ApexRecord, read_apex_records
@@ -30,7 +31,7 @@ from operations.record.store import Record, get_zone, is_refused, list_records
 from operations.record.values import InputError, parse_name, parse_type
 from operations.trace.names import Lookup, NameWalker
 from operations.trace.result import Path, Status, Step, Trace, Use
-from operations.trace.sources import SourceDecision, trace_sources
+from operations.trace.sources import find_decisions, find_requests
 from operations.trace.view import Directory, advise, owner_of
 from operations.zone.manifests import Manifest, zone_ref_key
 from operations.zone_servers import DiagnosticClient, ServerFinder
@@ -94,16 +95,17 @@ async def trace_name(reader: Reader, request: TraceRequest, on_progress: Progres
     await asyncio.gather(*(_walk(each, name, kind) for each in walkers))
     await _add_policy_findings(reader, walkers)
 
-    sources = await trace_sources(reader, name)
+    endpoints = await list_endpoints(reader)
+    requests = find_requests(endpoints, name)
     # A name is often meant for one view only, and an address needs no reverse record.
     may_be_absent = address is not None or any(each.answer for each in walkers)
     _note_other_views(walkers, directory, starts, name, kind)
     paths = [
-        _build_path(view, walker, notes, sources, may_be_absent=may_be_absent)
+        _build_path(view, walker, notes, requests, may_be_absent=may_be_absent)
         for view, walker in zip(views, walkers, strict=True)
     ]
     uses = await _find_uses(reader, zones, records, address) if address else None
-    return Trace(address or name, paths, sources, uses)
+    return Trace(address or name, paths, find_decisions(endpoints, name), uses, requests)
 
 
 def _find_reverse_name(address: str, usual_name: str, zones: Sequence[Manifest]) -> str:
@@ -120,11 +122,11 @@ def _build_path(
     view: Manifest | None,
     walker: NameWalker,
     notes: Sequence[Step],
-    sources: Sequence[SourceDecision],
+    requests: Sequence[RequestedHostname],
     *,
     may_be_absent: bool,
 ) -> Path:
-    steps = [*notes, *walker.log.steps, *_conclude(walker, sources, may_be_absent=may_be_absent)]
+    steps = [*notes, *walker.log.steps, *_conclude(walker, requests, may_be_absent=may_be_absent)]
     title = str(ObjectKey.parse(view)) if view else ""
     return Path(title, steps, walker.answer, walker.forwarding, lacks_name=walker.absence is not None)
 
@@ -250,23 +252,26 @@ def _list_policies(end: Lookup) -> Iterator[tuple[Record, Status]]:
         yield dmarc, Status.WARNING
 
 
-def _conclude(walker: NameWalker, sources: Sequence[SourceDecision], *, may_be_absent: bool) -> list[Step]:
-    """Return the last step for a name that has no records."""
+def _conclude(walker: NameWalker, requests: Sequence[RequestedHostname], *, may_be_absent: bool) -> list[Step]:
+    """Return the last steps: why a name has no records, or why a source's records may be out of date."""
+    pending = [each for each in requests if not each.is_live]
     if (absence := walker.absence) is None:
-        return []
+        # Anyone can request a name that is refused, but only its holder can have it frozen.
+        frozen = (each for each in pending if each.state == HostnameState.FROZEN)
+        return [
+            Step(Status.WARNING, f"{each.hostname} is {each.summary}", each.source, _advise(each)) for each in frozen
+        ]
     if may_be_absent:
         return [Step(Status.NOTE, absence.message)]
-    failed = next((each for each in sources if each.reason not in (RESOLVED, "Selected", "Fallback", "Default")), None)
-    if failed is None:
+    if not pending:
         return [absence]
-    message = (
-        f"{absence.message}, although {failed.source} asks for it ({failed.reason}: {failed.message.removesuffix('.')})"
-    )
-    return [
-        replace(
-            absence, message=message, owner=failed.source, fix="change that object, or the zone's grants or sources"
-        )
-    ]
+    request = pending[0]
+    message = f"{absence.message}, and the request of {request.source} for it is {request.summary}"
+    return [replace(absence, message=message, owner=request.source, fix=_advise(request))]
+
+
+def _advise(request: RequestedHostname) -> str:
+    return request.fix[:1].lower() + request.fix[1:].removesuffix(".")
 
 
 async def _find_uses(reader: Reader, zones: Sequence[Manifest], records: Sequence[Record], address: str) -> list[Use]:

@@ -131,6 +131,9 @@ FAULTS: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "DnsApiNotProgrammed": (
         InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderConflict"}, 1801),
     ),
+    "DnsApiHostnameNotLive": (
+        InjectedFault("dns_api_unprogrammed_seconds", {"kind": "Hostname", "reason": "NotAllowedByZone"}, 901),
+    ),
     # The object predates the manager's start, so no counter increases.
     "DnsApiInvalidObjects": (InjectedFault("dns_api_informer_undecodable_objects", {"resource": "zones"}, 1),),
     # One manager keeps failing at the informer's maximum backoff.
@@ -165,6 +168,7 @@ EVERYDAY: Final[Mapping[str, tuple[InjectedFault, ...]]] = {
     "a steady stream of pending changes": (
         InjectedFault("dns_api_unprogrammed_objects", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 100),
         InjectedFault("dns_api_unprogrammed_seconds", {"kind": "RecordSet", "reason": "ProviderChangePending"}, 300),
+        InjectedFault("dns_api_unprogrammed_seconds", {"kind": "Hostname", "reason": "NotSelected"}, 86400),
     ),
     "queries": (InjectedFault("dns_api_server_queries_total", {"rcode": "NOERROR"}, grows=1e6),),
     "a few failures of a provider": (

@@ -99,7 +99,7 @@ def transfer(server: DnsClient) -> str:
 def test_sources_wait_for_selectors_and_then_reach_their_own_views(views: Views) -> None:
     views.ingress("inner", "internal", "10.0.0.7")
     views.ingress("outer", "public", "203.0.113.7")
-    poll_until(lambda: "EndpointAmbiguousZone" in views.cli.ok("events"), "a warning on the sources")
+    poll_until(lambda: "(AmbiguousZone)" in views.cli.ok("events"), "a warning on the sources")
     assert answer(views.outside, "app") == answer(views.inside, "app") == []
 
     form = {"select": "ingress-class=internal", "fallback": "", "excludeNetworks": "", "include": ""}
@@ -239,3 +239,23 @@ def test_tenant_cannot_take_over_a_name_in_another_view(views: Views) -> None:
     cli.ok("wait", "recordset/shop", "-n", "attacker", "--for=condition=Accepted=False")
     apply("victim", "RecordSet", "shop", record("outer", "203.0.113.2"))
     poll_until(lambda: is_served_inside("203.0.113.2"), "the victim's change")
+
+
+@pytest.mark.slow
+def test_console_shows_a_refused_hostname(views: Views) -> None:
+    views.cli.ok("zone", "create", "apps.test", "--name-server=ns.example.net")
+    metadata = {"namespace": "shop", "name": "web", "annotations": {"external-dns.kubernetes.io/target": "192.0.2.9"}}
+    ingress: dict[str, Any] = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata}
+    ingress["spec"] = {"rules": [{"host": "shop.apps.test"}, {"host": "shop.elsewhere.test"}]}
+    for each in ({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}}, ingress):
+        views.cli.ok("apply", "-f", "-", stdin=json.dumps(each))
+    poll_until(lambda: "shop.apps.test: Refused" in views.browse("/")[1], "the problem on the first page")
+    for path in ("/", "/zones/default/apps.test", "/trace?name=shop.apps.test"):
+        page = views.browse(path)[1]
+        assert ("Ingress shop/web" in page, "spec.allowedRecordSets" in page, "elsewhere" in page) == (
+            True,
+            True,
+            False,
+        )
+    assert "shop.apps.test" not in views.browse("/zones/default/public")[1]
+    views.cli.ok("delete", "ingress", "web", "-n", "shop")

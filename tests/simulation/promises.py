@@ -202,6 +202,39 @@ def frozen_records_stay(trial: Trial) -> None:
 
 
 @promise()
+def source_shows_its_state(trial: Trial) -> None:
+    """The Events of the object that requests a hostname say what DNS has, and name no other tenant."""
+    site, cluster, path = trial.site, trial.cluster, trial.path
+
+    def events_about(change: Change) -> list[Object]:
+        # A route follows its Gateway, and a Service precedes its EndpointSlice.
+        kinds = [
+            each["kind"] for each in path.objects(site, change) if each["kind"] not in ("Gateway", "EndpointSlice")
+        ]
+        own = (each for each in cluster.list(EVENTS) if each["metadata"]["namespace"] == change.author)
+        return [each for each in own if each["involvedObject"]["kind"] in kinds]
+
+    def expect(change: Change, reason: str, text: str) -> None:
+        def is_shown() -> bool:
+            return any(each["reason"] == reason and text in each["message"] for each in events_about(change))
+
+        cluster.world.poll_until(is_shown, f"{reason} with {text!r} for {change}", QUIET_S)
+
+    published = trial.publish(SHOP, "www")
+    expect(published, "HostnameLive", f"www.{site.domain} is live")
+    for author, reason in ((OUTSIDER, "NotAllowedByZone"), (RIVAL, "RecordSetConflict")):
+        refused = site.change(author, "www")
+        path.publish(site, refused)
+        expect(refused, "HostnameRefused", f"www.{site.domain} is refused ({reason})")
+        assert not any(SHOP in each["message"] for each in events_about(refused))
+    site.revoke(SHOP)
+    expect(published, "HostnameFrozen", f"www.{site.domain} is frozen (NotAllowedByZone)")
+    trial.assert_stays("www", published.value)
+    site.evict(SHOP, "www")
+    expect(published, "HostnameRefused", f"www.{site.domain} is refused (NotAllowedByZone)")
+
+
+@promise()
 def eviction_applies(trial: Trial) -> None:
     """An evicted record goes, and the tenant cannot bring it back."""
     trial.publish(SHOP, "login")

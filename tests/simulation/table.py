@@ -43,6 +43,11 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
         "secondary",
         "They apply to RecordSets, and a secondary zone has none.",
     ),
+    **_cells(
+        "source_shows_its_state",
+        (each for each in PATHS if each not in _SOURCES or each == "endpointrecordset"),
+        "The author writes a DNS object or runs a command, and gets the result from that.",
+    ),
     **_cells("disabled_record_is_not_served", _SOURCES, "A source restores the spec of its RecordSets."),
     **_cells("disabled_record_is_not_served", ("secondary", "external"), "The records are written elsewhere."),
     **_cells(

@@ -11,6 +11,7 @@ from typing import Any, Final
 from controllers.api.condition import (
     ConditionStatus,
     ConditionType,
+    Reason,
     changed_conditions,
     find_condition,
     summarize_condition,
@@ -22,7 +23,12 @@ from controllers.api.endpoint import (
     EndpointRecordSet,
     EndpointRecordSetStatus,
 )
-from controllers.api.endpoint_group import ADOPTION_ANNOTATION, ENDPOINT_RECORD_SETS, RETIREMENT_ANNOTATION
+from controllers.api.endpoint_group import (
+    ADOPTION_ANNOTATION,
+    ENDPOINT_RECORD_SETS,
+    MANAGED_BY_LABEL,
+    RETIREMENT_ANNOTATION,
+)
 from controllers.api.group import GO_ENDPOINT_FINALIZER
 from controllers.api.provider import Provider
 from controllers.api.record_set import RecordSet
@@ -55,17 +61,19 @@ from controllers.apps.endpoint.plan import (
     removed_hostnames,
     without_removed,
 )
-from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_warnings
+from controllers.apps.endpoint.selection import SOURCE_MANAGERS
+from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
 from controllers.apps.endpoint.writer import AddressRetirer, RecordSetWriter
 from controllers.apps.shared.context import AppContext, AttachedApp
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.runtime.controller import BATCH_DELAY_S, Controller, Requeue, Watches, old_and_new
 from controllers.runtime.recorder import EventType
+from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube.errors import NotFound
 from kube.informer import Change
 from kube.objects import ObjectKey, ObjectMeta, ObjectReference
 from kube.ratelimit import map_concurrently
-from kube.timestamp import format_time
+from kube.timestamp import format_time, parse_time
 
 WORKERS: Final = 16
 MAX_CONCURRENT_HOSTNAMES: Final = 4
@@ -74,6 +82,9 @@ REJECTED_RETRY_S: Final = 60.0
 REJECTION_REASONS: Final = frozenset({EndpointReason.RECORD_SET_REJECTED, EndpointReason.RECORD_SET_NOT_OWNED})
 """Failures that can clear without a watch event, and so are retried on a timer."""
 FAILED_RETRY_S: Final = 600.0
+HOSTNAME_KIND: Final = "Hostname"
+"""The `kind` label of requested hostnames in the gauges of unprogrammed objects."""
+_KNOWN_REASONS: Final = frozenset({*Reason, *EndpointReason})
 ZONE_ANNOTATIONS: Final = (ADOPTION_ANNOTATION, RETIREMENT_ANNOTATION)
 
 
@@ -119,9 +130,11 @@ class EndpointController:
         self.controller: Controller[ObjectKey] = Controller(
             "endpoint", self.reconcile, workers=WORKERS, batch_delay_s=BATCH_DELAY_S
         )
+        self._gauges = UnprogrammedGauges(lambda: context.wall_clock().timestamp())
         self._watches = Watches()
         watches, controller = self._watches, self.controller
         watches.watch(informers.endpoints, self._map_endpoint, controller)
+        watches.watch(informers.endpoints, self._update_gauges, controller)
         watches.watch(informers.capabilities, self._map_capability, controller)
         watches.watch(context.providers, self._map_provider, controller)
         watches.watch(context.zone_classes, self._map_zone_class, controller)
@@ -133,6 +146,7 @@ class EndpointController:
     def close(self) -> None:
         """Unsubscribe from the informers."""
         self._watches.close()
+        self._gauges.close()
 
     async def reconcile(self, key: ObjectKey) -> Requeue | None:
         """Sync the RecordSets of an EndpointRecordSet and update its status."""
@@ -217,20 +231,35 @@ class EndpointController:
         self._emit_events(endpoint, status)
 
     def _emit_events(self, endpoint: EndpointRecordSet, status: EndpointRecordSetStatus) -> None:
-        """Emit an Event for each changed condition, except an initial Resolved=True."""
-        before = find_condition(endpoint.status.conditions, RESOLVED)
         regarding = ObjectReference.from_meta(ENDPOINT_RECORD_SETS, endpoint.meta)
-        for each in changed_conditions(endpoint.status.conditions, status.conditions):
+        # A source reports on its own object, and knows which hostnames to keep quiet about.
+        if endpoint.meta.labels.get(MANAGED_BY_LABEL) not in SOURCE_MANAGERS:
+            self._emit_condition_events(regarding, endpoint.status, status)
+        known = set(find_private_addresses(endpoint.status))
+        for message in find_private_addresses(status):
+            if message not in known:
+                self._context.recorder.event(regarding, EventType.WARNING, PRIVATE_ADDRESS_EVENT, message)
+                break
+
+    def _emit_condition_events(
+        self, regarding: ObjectReference, old: EndpointRecordSetStatus, new: EndpointRecordSetStatus
+    ) -> None:
+        """Emit an Event for each changed condition, except an initial Resolved=True."""
+        before = find_condition(old.conditions, RESOLVED)
+        for each in changed_conditions(old.conditions, new.conditions):
             resolved = each.status is ConditionStatus.TRUE
             if resolved and before is None:
                 continue
             kind = EventType.NORMAL if resolved else EventType.WARNING
             self._context.recorder.event(regarding, kind, each.reason, summarize_condition(each))
-        known = set(find_warnings(endpoint.status))
-        for reason, message in find_warnings(status):
-            if reason == PRIVATE_ADDRESS_EVENT and (reason, message) not in known:
-                self._context.recorder.event(regarding, EventType.WARNING, reason, message)
-                break
+
+    def _update_gauges(self, change: Change[EndpointRecordSet]) -> tuple[()]:
+        """Count the hostnames that are not live. Enqueues nothing."""
+        for hostname, reason, _ in _not_live(change.old):
+            self._gauges.series(HOSTNAME_KIND, reason).pop((change.key, hostname), None)
+        for hostname, reason, since in _not_live(change.new):
+            self._gauges.series(HOSTNAME_KIND, reason)[change.key, hostname] = since
+        return ()
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
         old, new = change.old, change.new
@@ -289,6 +318,17 @@ class EndpointController:
         if self._namespace == change.key.name:
             yield from (key for key, _ in self._informers.endpoints.items())
         yield from self._informers.endpoints.keys_by_index(NAMESPACE_INDEX, change.key.name)
+
+
+def _not_live(endpoint: EndpointRecordSet | None) -> Iterator[tuple[str, str, float]]:
+    """Yield the name, reason and start time of each hostname that is not live."""
+    for entry in endpoint.status.hostnames if endpoint is not None else ():
+        found = entry.publication
+        if found is None or found.is_live or (since := parse_time(found.since)) is None:
+            continue
+        # The reason becomes a metric label, and admission does not restrict it.
+        reason = found.reason if found.reason in _KNOWN_REASONS else Reason.RECONCILING
+        yield entry.hostname, str(reason), since.timestamp()
 
 
 def _metadata_fingerprint(meta: ObjectMeta) -> tuple[object, ...]:

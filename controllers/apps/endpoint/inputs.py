@@ -37,6 +37,7 @@ from controllers.apps.endpoint.selection import (
     usable_zones,
 )
 from controllers.apps.shared.context import AppContext
+from controllers.apps.shared.hostnames import read_skipped_hostnames
 from kube.informer import Informer
 from kube.objects import ObjectKey
 
@@ -62,7 +63,7 @@ class EndpointInformers:
     def create(cls, context: AppContext) -> EndpointInformers:
         """Create the informers and add indexes to the shared ones. Call this before starting any informer."""
         endpoints = Informer(context.client, ENDPOINT_RECORD_SETS, parse_endpoint_record_set)
-        endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(endpoint.spec.hostnames))
+        endpoints.add_index(SUFFIX_INDEX, lambda endpoint: _domains(_requested_hostnames(endpoint)))
         endpoints.add_index(NAMESPACE_INDEX, lambda endpoint: (endpoint.meta.namespace,))
         endpoints.add_index(HOSTNAME_INDEX, endpoint_hostnames)
         context.record_sets.add_index(HOSTNAME_INDEX, generated_hostnames)
@@ -281,6 +282,11 @@ def _owners(record_set: RecordSet) -> tuple[ObjectKey, ...]:
 def _owned_zones(record_set: RecordSet) -> tuple[ObjectKey, ...]:
     owned = owner_key(record_set) is not None
     return (record_set.spec.zone_ref.resolve_key(record_set.meta.namespace),) if owned else ()
+
+
+def _requested_hostnames(endpoint: EndpointRecordSet) -> list[str]:
+    """Include the skipped hostnames, which have a state only while a Zone contains them."""
+    return [*endpoint.spec.hostnames, *(each.hostname for each in read_skipped_hostnames(endpoint))]
 
 
 def _domains(hostnames: Iterable[str]) -> set[str]:

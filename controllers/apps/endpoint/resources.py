@@ -22,7 +22,11 @@ from controllers.api.endpoint import (
     EndpointRecordSetStatus,
     TargetType,
 )
-from controllers.api.endpoint_group import ENDPOINT_PROVIDER_CAPABILITIES, ENDPOINT_RECORD_SETS
+from controllers.api.endpoint_group import (
+    ENDPOINT_PROVIDER_CAPABILITIES,
+    ENDPOINT_RECORD_SETS,
+    OMITTED_HOSTNAMES_ANNOTATION,
+)
 from controllers.api.record_withdrawal import is_canonical_address
 from controllers.core.providercontract.extension_kind import ExtensionKind
 from controllers.core.providercontract.field import require_object_name
@@ -82,6 +86,10 @@ def validate_endpoint(new: Manifest, old: Manifest | None) -> list[FieldError]:
     spec = root.child("spec")
     errors = list(_validate_name(root.at("metadata.name"))) if old is None else []
     hostnames, targets = spec.child("hostnames"), spec.child("targets")
+    # A source that can publish nothing still has an object, whose status says why.
+    has_skipped_hostnames = root.at("metadata.annotations").child(OMITTED_HOSTNAMES_ANNOTATION).present
+    if has_skipped_hostnames and hostnames.value == [] and not targets.value and not spec.child("overrides").value:
+        return errors
     errors += require_list(hostnames, "1 or more hostnames", MAX_HOSTNAMES)
     for item in hostnames.items():
         errors += _validate_hostname_field(item)

@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-import orjson
 from pydantic import ValidationError
 
 from controllers.api.condition import (
@@ -36,7 +35,6 @@ from controllers.api.endpoint import (
     PlacementReason,
     TargetType,
 )
-from controllers.api.endpoint_group import OMITTED_HOSTNAMES_ANNOTATION
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -52,7 +50,8 @@ from controllers.apps.endpoint.plan import (
     report_unused_targets,
 )
 from controllers.apps.endpoint.selection import Verdict
-from controllers.apps.shared.hostnames import MAX_SKIPPED_HOSTNAMES, SkippedHostname
+from controllers.apps.endpoint.state import is_outside_zones, planned_state, skipped_state, with_start_time
+from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
 from kube.text import format_list
 
 RECORDS_RETAINED_MESSAGE = "Previously published records are kept."
@@ -73,15 +72,19 @@ def build_status(
     plans = {hostname: _own_plan(each, inputs) for hostname, each in all_plans.items()}
     before = {each.hostname: each for each in endpoint.status.hostnames}
     generation = endpoint.meta.generation
-    found = [
-        _hostname_status(plan, inputs, before.get(plan.hostname), generation, now) for _, plan in sorted(plans.items())
-    ]
-    found += [
-        _skipped_status(each, before.get(each.hostname), generation, now)
-        for each in read_skipped_hostnames(endpoint)
-        if each.hostname not in plans
-    ]
-    conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, generation)], now)
+    skipped = {each.hostname: each for each in read_skipped_hostnames(endpoint)}
+    found = []
+    for hostname in (*sorted(plans), *(each for each in skipped if each not in plans)):
+        old = before.get(hostname)
+        if plan := plans.get(hostname):
+            entry = _hostname_status(plan, inputs, old, generation, now)
+            state = planned_state(plan, skipped.get(hostname), _own_record_sets(hostname, inputs), inputs)
+        else:
+            entry = _skipped_status(skipped[hostname], old, generation, now)
+            state = None if is_outside_zones(skipped[hostname], inputs) else skipped_state(skipped[hostname])
+        publication = with_start_time(state, old.publication if old else None, now)
+        found.append(entry.model_copy(update={"publication": publication}))
+    conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, skipped, generation)], now)
     return EndpointRecordSetStatus(
         observed_generation=generation,
         hostname_count=len(endpoint.spec.hostnames),
@@ -145,15 +148,12 @@ def _warn_of_private_addresses(zone: Zone, verdict: Verdict) -> str | None:
     )
 
 
-def find_warnings(status: EndpointRecordSetStatus) -> Iterator[tuple[str, str]]:
-    """Yield the reason and message of each problem with the choice of Zones, for Events on the source."""
+def find_private_addresses(status: EndpointRecordSetStatus) -> Iterator[str]:
+    """Yield a warning for each hostname that gets a private address in a public Zone."""
     for entry in status.hostnames:
-        resolved = find_condition(entry.conditions, RESOLVED)
-        if resolved is not None and resolved.reason in (EndpointReason.AMBIGUOUS_ZONE, EndpointReason.NOT_SELECTED):
-            yield f"Endpoint{resolved.reason}", f"{entry.hostname}: {resolved.message}"
         for placement in entry.placements or ():
             if placement.warning:
-                yield PRIVATE_ADDRESS_EVENT, f"{entry.hostname}: {placement.warning}"
+                yield f"{entry.hostname}: {placement.warning}"
 
 
 def _unprogrammed(plans: Mapping[str, HostnamePlan], generation: int, now: str) -> Iterator[Condition]:
@@ -173,30 +173,6 @@ def _unprogrammed(plans: Mapping[str, HostnamePlan], generation: int, now: str) 
             if stalled
             else "Waiting for the RecordSets to be Programmed.",
         )
-
-
-def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
-    """Parse the annotation that lists skipped hostnames, ignoring duplicate and malformed entries.
-
-    The annotation is untrusted: anyone who can write the EndpointRecordSet can set it.
-    """
-    try:
-        listed = orjson.loads(endpoint.meta.annotations.get(OMITTED_HOSTNAMES_ANNOTATION) or "[]")
-    except orjson.JSONDecodeError:
-        return []
-    found: dict[str, SkippedHostname] = {}
-    for each in listed if isinstance(listed, list) else ():
-        skipped = _parse_skipped(each)
-        if skipped is not None:
-            found.setdefault(skipped.hostname, skipped)
-    return list(found.values())[:MAX_SKIPPED_HOSTNAMES]
-
-
-def _parse_skipped(item: object) -> SkippedHostname | None:
-    try:
-        return SkippedHostname.model_validate(item)
-    except ValidationError:
-        return None
 
 
 def _hostname_status(
@@ -227,10 +203,14 @@ def _hostname_status(
     )
 
 
+def _own_record_sets(hostname: str, inputs: EndpointInputs) -> list[RecordSet]:
+    """Return a hostname's RecordSets in the Zones that this endpoint's source goes to."""
+    generated = inputs.record_sets_for(hostname)
+    return [each for each in generated if not _is_absent(hostname, inputs.zone_for(each), inputs)]
+
+
 def _record_set_statuses(plan: HostnamePlan, inputs: EndpointInputs) -> list[HostnameRecordSet]:
-    generated = inputs.record_sets_for(plan.hostname)
-    own = (each for each in generated if not _is_absent(plan.hostname, inputs.zone_for(each), inputs))
-    owned = sorted(own, key=lambda each: each.spec.type)
+    owned = sorted(_own_record_sets(plan.hostname, inputs), key=lambda each: each.spec.type)
     listed = (*plan.desired, *plan.previous) if plan.desired and plan.resolved else owned
     return [_record_set_status(each, inputs) for each in listed]
 
@@ -270,8 +250,13 @@ def _skipped_status(
     return HostnameStatus(hostname=skipped.hostname, conditions=merge_conditions(current, [condition], now))
 
 
-def _summary_condition(plans: Mapping[str, HostnamePlan], generation: int) -> Condition:
+def _summary_condition(
+    plans: Mapping[str, HostnamePlan], skipped: Mapping[str, SkippedHostname], generation: int
+) -> Condition:
     """Build the top-level Resolved condition, using the failures' reason if they all share one."""
+    if not plans and skipped:
+        cause = skipped[min(skipped)]
+        return _resolved_condition(cause.reason, f"{cause.hostname}: {cause.message}", generation)
     failed = [(hostname, plan.failure) for hostname, plan in sorted(plans.items()) if plan.failure is not None]
     if not failed:
         return _resolved_condition(EndpointReason.RESOLVED, "", generation)

@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from typing import Annotated, Final, Literal
 
 import orjson
-from pydantic import Field
+from pydantic import Field, ValidationError
 
-from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
+from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason, EndpointRecordSet
+from controllers.api.endpoint_group import OMITTED_HOSTNAMES_ANNOTATION
 from zonemodel.model import Model
 from zonemodel.name import validate_absolute_name
 
@@ -23,17 +24,21 @@ SkipReason = Literal[
     EndpointReason.ROUTE_NOT_ACCEPTED,
     EndpointReason.NO_MATCHING_LISTENER,
     EndpointReason.UNSUPPORTED_ANNOTATION,
+    EndpointReason.NO_TARGETS,
+    EndpointReason.INVALID_TARGET,
+    EndpointReason.SOURCE_DISABLED,
 ]
 
 
 class SkippedHostname(Model):
-    """A hostname that a source did not publish, with the reason."""
+    """A hostname that a source did not publish or cannot update, with the reason."""
 
     hostname: Annotated[
         str, Field(min_length=1, max_length=253, description="The hostname as written in the source object.")
     ]
     reason: Annotated[SkipReason, Field(description="The reason for the hostname's Resolved condition.")]
     message: Annotated[str, Field(description="The message for the hostname's Resolved condition.")]
+    waiting: Annotated[bool | None, Field(description="Whether the cause can end without anyone acting.")] = None
 
 
 def round_robin(skipped: Mapping[str, Iterable[SkippedHostname]], limit: int) -> list[SkippedHostname]:
@@ -50,6 +55,30 @@ def encode_skipped(skipped: Iterable[SkippedHostname]) -> str:
     """Encode the first MAX_SKIPPED_HOSTNAMES entries, sorted by hostname, as the annotation value."""
     some = sorted(skipped, key=lambda each: each.hostname)[:MAX_SKIPPED_HOSTNAMES]
     return orjson.dumps([each.dump() for each in some]).decode()
+
+
+def read_skipped_hostnames(endpoint: EndpointRecordSet) -> list[SkippedHostname]:
+    """Parse the annotation that lists skipped hostnames, ignoring duplicate and malformed entries.
+
+    The annotation is untrusted: anyone who can write the EndpointRecordSet can set it.
+    """
+    try:
+        listed = orjson.loads(endpoint.meta.annotations.get(OMITTED_HOSTNAMES_ANNOTATION) or "[]")
+    except orjson.JSONDecodeError:
+        return []
+    found: dict[str, SkippedHostname] = {}
+    for each in listed if isinstance(listed, list) else ():
+        skipped = _parse_skipped(each)
+        if skipped is not None:
+            found.setdefault(skipped.hostname, skipped)
+    return list(found.values())[:MAX_SKIPPED_HOSTNAMES]
+
+
+def _parse_skipped(item: object) -> SkippedHostname | None:
+    try:
+        return SkippedHostname.model_validate(item)
+    except ValidationError:
+        return None
 
 
 @dataclass(frozen=True, slots=True)

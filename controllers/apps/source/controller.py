@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from controllers.api.endpoint import EndpointRecordSet
-from controllers.apps.endpoint.status import find_warnings
+from controllers.apps.endpoint.status import find_private_addresses
 from controllers.apps.shared.context import AttachedApp, SourceContext
 from controllers.apps.source.plan import DesiredEndpoint, Published
 from controllers.apps.source.writer import EndpointWriter, endpoint_key, find_owner
@@ -104,9 +104,16 @@ class SourceController(Generic[T]):
         return None
 
     def _map_endpoint(self, change: Change[EndpointRecordSet]) -> Iterator[ObjectKey]:
-        """Yield the owner, ignoring status updates that bring no new warnings."""
+        """Yield the owner, ignoring status updates that bring nothing to report."""
         metas = [each.meta for each in old_and_new(change)]
         states = [(each.uid, each.generation, each.labels, each.annotations, each.deleting) for each in metas]
-        warnings = [list(find_warnings(each.status)) for each in old_and_new(change)]
-        if len(states) == 1 or states[0] != states[1] or warnings[0] != warnings[1]:
+        reports = [_reportable(each) for each in old_and_new(change)]
+        if len(states) == 1 or states[0] != states[1] or reports[0] != reports[1]:
             yield from (owner for each in metas if (owner := find_owner(self._source.ref, each)) is not None)
+
+
+def _reportable(endpoint: EndpointRecordSet) -> tuple[object, ...]:
+    """Return the parts of the status from which a source's Events are made."""
+    status = endpoint.status
+    states = [(each.hostname, each.publication) for each in status.hostnames]
+    return status.observed_generation, states, list(find_private_addresses(status))

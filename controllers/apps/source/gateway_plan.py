@@ -6,7 +6,7 @@ current generation has been Accepted=False for a grace period.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import Enum
@@ -34,6 +34,7 @@ from controllers.apps.source.plan import (
     DesiredEndpoint,
     DesiredHostname,
     Published,
+    RouteRequest,
     SourceWarning,
     Targets,
     build_origin,
@@ -318,7 +319,9 @@ def plan_endpoint(
         warnings += route.annotations.warnings(ObjectReference.from_meta(route.ref, route.meta))
         requests.add_route(route, evaluation, labels.get(route.meta.namespace))
     hostnames = requests.build_hostnames()
-    desired = DesiredEndpoint(hostnames, requests.select_skipped(hostnames), warnings, min(delays_s, default=None))
+    desired = DesiredEndpoint(
+        hostnames, requests.select_skipped(), warnings, min(delays_s, default=None), requests.routes
+    )
     # The Gateway's own annotations override its routes. If they exclude it, nothing is published. If one is invalid, the
     # published hostnames stay as they are.
     return gateway.annotations.apply(desired, published)
@@ -340,6 +343,7 @@ class _HostnameRequests:
         self._frozen: set[str] = set()
         self._skipped = _SkippedHostnames()
         self._disallowed = _SkippedHostnames()
+        self.routes: list[RouteRequest] = []
 
     def keep_unread(self, unread_sources: Container[str]) -> None:
         """Request the published hostnames that came from a source whose routes are unknown."""
@@ -357,14 +361,13 @@ class _HostnameRequests:
         # At most MAX_SKIPPED_HOSTNAMES are reported, and anyone can point a route at a Gateway. Routes that no listener
         # allows are therefore listed last, where they cannot crowd out the others.
         report = self._skipped if is_route_allowed(self._gateway, route, labels) else self._disallowed
-        report.add(route, _skip_unmatched(self._gateway, route, matched))
+        self._skip(report, route, _skip_unmatched(self._gateway, route, matched))
         requested = matched
         if evaluation.acceptance is not RouteAcceptance.ACCEPTED:
-            self._skipped.add(route, [_skip_unaccepted(each, evaluation) for each in matched])
-            if evaluation.acceptance is RouteAcceptance.REJECTED:
-                return
             # While its acceptance is unknown, a route keeps its published hostnames but gets no new ones.
-            requested = matched & self._published.keys()
+            is_rejected = evaluation.acceptance is RouteAcceptance.REJECTED
+            requested = set() if is_rejected else matched & self._published.keys()
+            self._skip(self._skipped, route, [_skip_unaccepted(each, evaluation) for each in matched - requested])
         gateway = self._gateway
         inferred = not gateway.annotations.targets
         origin = build_origin(SourceKind(route.ref.kind), route.meta, inferred=inferred, gateway=gateway.meta.name)
@@ -372,11 +375,18 @@ class _HostnameRequests:
             self._sources.setdefault(name, set()).add(ROUTE_SOURCES[route.ref])
             self._origins.setdefault(name, []).append(origin)
         if route.annotations.blockers:
-            self._skipped.add(route, route.annotations.skip(requested))
+            self._skip(self._skipped, route, route.annotations.skip(requested))
             self._frozen |= requested & self._published.keys()
             return
+        regarding = ObjectReference.from_meta(route.ref, route.meta)
         for name in requested:
             self._options.setdefault(name, []).append(route.annotations.options)
+            self.routes.append(RouteRequest(regarding, name))
+
+    def _skip(self, report: _SkippedHostnames, route: Route, skipped: Sequence[SkippedHostname]) -> None:
+        report.add(route, skipped)
+        regarding = ObjectReference.from_meta(route.ref, route.meta)
+        self.routes += (RouteRequest(regarding, each.hostname, each) for each in skipped)
 
     def build_hostnames(self) -> dict[str, DesiredHostname]:
         hostnames = dict.fromkeys(self._frozen, KEEP)  # KEEP retains the published state without a time limit.
@@ -390,9 +400,9 @@ class _HostnameRequests:
             hostnames[name] = DesiredHostname(self._gateway.addresses, merged, sources=sources, origins=origins or None)
         return hostnames
 
-    def select_skipped(self, accepted: Container[str]) -> list[SkippedHostname]:
-        """Return the status entries for the hostnames outside `accepted`, in order of importance."""
-        return self._skipped.select(accepted) + self._disallowed.select(accepted)
+    def select_skipped(self) -> list[SkippedHostname]:
+        """Return the status entries for the hostnames that no route keeps up to date, in order of importance."""
+        return self._skipped.select(self._options) + self._disallowed.select(self._options)
 
 
 def limit_origins(origins: Iterable[Origin], budget_chars: int) -> tuple[Origin, ...]:
@@ -499,7 +509,10 @@ def allows_namespace(listener: Listener, gateway: Gateway, namespace: str, label
 
 def _skip_unaccepted(hostname: str, evaluation: RouteEvaluation) -> SkippedHostname:
     return SkippedHostname(
-        hostname=hostname[:253], reason=EndpointReason.ROUTE_NOT_ACCEPTED, message=evaluation.message
+        hostname=hostname[:253],
+        reason=EndpointReason.ROUTE_NOT_ACCEPTED,
+        message=evaluation.message,
+        waiting=evaluation.acceptance is RouteAcceptance.UNKNOWN or None,
     )
 
 

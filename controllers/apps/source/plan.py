@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from controllers.api.endpoint import (
+    MAX_STATE_MESSAGE_CHARS,
     MAX_TARGETS,
     NO_OPTIONS,
     EndpointOptions,
+    EndpointReason,
     EndpointRecords,
     EndpointTarget,
     HostnameSpec,
@@ -136,13 +138,31 @@ class SourceWarning(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
+class RouteRequest:
+    """A hostname that a route requests from a Gateway. `skipped` is set if the route cannot have it."""
+
+    route: ObjectReference
+    hostname: str
+    skipped: SkippedHostname | None = None
+
+
+def skip_without_targets(hostname: str, message: str = "The source has no address.") -> SkippedHostname:
+    return SkippedHostname(hostname=hostname[:253], reason=EndpointReason.NO_TARGETS, message=message, waiting=True)
+
+
+@dataclass(frozen=True, slots=True)
 class DesiredEndpoint:
-    """The hostnames that an object requests, before validation. `skipped` is in order of importance."""
+    """The hostnames that an object requests, before validation.
+
+    `skipped` is in order of importance, and also explains the hostnames that are only kept. If `routes` is set, they get
+    the Events about their hostnames instead of the object.
+    """
 
     hostnames: Mapping[str, DesiredHostname] = field(default_factory=dict)
     skipped: Sequence[SkippedHostname] = ()
     warnings: Sequence[SourceWarning] = ()
     requeue_after_s: float | None = None
+    routes: Sequence[RouteRequest] | None = None
 
     def with_origin(self, origin: Origin) -> DesiredEndpoint:
         """Return the endpoint with `origin` as the object that requests all its hostnames."""
@@ -155,6 +175,20 @@ class DesiredEndpoint:
         """Split the hostnames into those to publish and those to report as skipped."""
         found = partition_hostnames(self.hostnames, published)
         skipped: dict[str, SkippedHostname] = {}
-        for each in (*found.skipped, *self.skipped):
+        for each in (*found.skipped, *self.skipped, *self._without_targets(found.published)):
             skipped.setdefault(each.hostname, each)
         return Hostnames(found.published, tuple(skipped.values())[:MAX_SKIPPED_HOSTNAMES])
+
+    def _without_targets(self, names: Iterable[str]) -> Iterator[SkippedHostname]:
+        for name in names:
+            desired = self.hostnames[name]
+            has_content = bool(desired.targets.valid or desired.records)
+            # Whoever keeps a hostname on purpose gives the reason, unless it is only for a moment.
+            is_kept_on_purpose = bool(desired.keep_s)
+            if has_content or is_kept_on_purpose:
+                continue
+            if desired.targets.unknown:
+                message = f"{desired.targets.errors[0][:MAX_STATE_MESSAGE_CHARS]}."
+                yield SkippedHostname(hostname=name, reason=EndpointReason.INVALID_TARGET, message=message)
+            else:
+                yield skip_without_targets(name)

@@ -9,11 +9,12 @@ from functools import partial
 from itertools import chain, islice, product
 from typing import Any, Final
 
-from controllers.api.endpoint import MAX_HOSTNAMES
+from controllers.api.endpoint import MAX_HOSTNAMES, EndpointReason
 from controllers.api.group import ENDPOINT_SLICES, SERVICES
 from controllers.api.zone_sources import SourceKind
 from controllers.apps.shared.context import AttachedApp, SourceContext, SourceRegistration
 from controllers.apps.shared.filters import NO_FILTER, SourceFilter
+from controllers.apps.shared.hostnames import SkippedHostname
 from controllers.apps.source.annotations import COMMON_NAMES, MAX_LIST_ITEMS, Annotations, parse_annotations
 from controllers.apps.source.controller import CACHE_SYNC_RETRY_S, MapFunc, Source, is_loading
 from controllers.apps.source.plan import (
@@ -21,13 +22,13 @@ from controllers.apps.source.plan import (
     DesiredEndpoint,
     DesiredHostname,
     Published,
-    SourceWarning,
     Targets,
     build_origin,
     classify_targets,
     load_balancer_targets,
     merge_targets,
     parse_targets,
+    skip_without_targets,
 )
 from controllers.runtime.controller import old_and_new
 from kube.informer import Change, Informer
@@ -205,7 +206,7 @@ class ServicePlanner:
             # A name in both annotations gets the targets of both.
             targets = [each.targets for each in (hostnames.get(name), desired) if each is not None]
             hostnames[name] = replace(desired, targets=merge_targets(targets))
-        desired_endpoint = DesiredEndpoint(hostnames, warnings=[*public.warnings, *internal.warnings])
+        desired_endpoint = DesiredEndpoint(hostnames, [*public.skipped, *internal.skipped])
         origin = build_origin(SourceKind.SERVICE, service.meta, inferred=not annotations.targets)
         return annotations.apply(desired_endpoint.with_origin(origin), published)
 
@@ -217,13 +218,11 @@ class ServicePlanner:
             return DesiredEndpoint()
         source = self._select_source(service, internal)
         if source not in self._enabled:
-            message = f"Publishing {names[0]} for this type of Service requires --{source}-source-enabled."
+            message = f"This type of Service requires --{source}-source-enabled."
             kept = dict.fromkeys(self._from_disabled_source(set(names), published), KEEP)
-            return DesiredEndpoint(kept, warnings=[SourceWarning("EndpointHostnameLeftOut", message)])
-        warnings = []
-        if _lacks_cluster_ip(service, internal):
-            message = f"Publishing {names[0]} requires spec.clusterIP or a target annotation."
-            warnings.append(SourceWarning("EndpointHostnameLeftOut", message))
+            reason: Final = EndpointReason.SOURCE_DISABLED
+            skipped = [SkippedHostname(hostname=each[:253], reason=reason, message=message) for each in (*names, *kept)]
+            return DesiredEndpoint(kept, skipped)
         found: dict[str, list[Targets]] = {}
         candidates = product(self._find_targets(service, internal), names)
         for (prefix, targets), name in islice(candidates, MAX_CANDIDATES):
@@ -232,7 +231,13 @@ class ServicePlanner:
             options=service.annotations.options, sources=None if source == "service" else (source,)
         )
         hostnames = {name: replace(template, targets=merge_targets(each)) for name, each in found.items()}
-        return DesiredEndpoint(hostnames, warnings=warnings)
+        if _lacks_cluster_ip(service, internal):
+            skipped = [skip_without_targets(each, "The Service has no spec.clusterIP.") for each in names]
+        elif not hostnames:
+            skipped = [skip_without_targets(each, "The Service has no ready Pods.") for each in names]
+        else:
+            skipped = []
+        return DesiredEndpoint(hostnames, skipped)
 
     def _select_source(self, service: Service, internal: bool) -> str:
         """Return the source that must be enabled. The default one suffices if the annotations name the address."""

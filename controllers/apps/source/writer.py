@@ -19,9 +19,10 @@ from controllers.api.endpoint_group import (
 )
 from controllers.api.reverse import PTR_ANNOTATION
 from controllers.apps.endpoint.plan import hashed_name
-from controllers.apps.endpoint.status import find_warnings
+from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, find_private_addresses
 from controllers.apps.shared.context import SourceContext
 from controllers.apps.shared.hostnames import Hostnames, encode_skipped
+from controllers.apps.source.events import HostnameEvents
 from controllers.apps.source.plan import DesiredEndpoint, DesiredHostname, Published, SourceWarning
 from controllers.generated.writes import write_generated
 from controllers.runtime.controller import Requeue
@@ -82,13 +83,14 @@ class EndpointWriter:
         self._context = context.app
         self._grace_s = context.no_targets_grace_s
         self._ref = ref
+        self._events = HostnameEvents(context.app)
         self._awaiting_targets = context.deletion_delay.awaiting_targets
         self._kept_since: dict[ObjectKey, dict[str, float]] = {}
 
     async def sync(
         self, owner: ObjectMeta, desired: DesiredEndpoint, existing: EndpointRecordSet | None
     ) -> Requeue | None:
-        """Apply the desired EndpointRecordSet, or delete it if there is nothing to publish. Raises KubeError."""
+        """Apply the desired EndpointRecordSet, or delete it if no hostname is requested. Raises KubeError."""
         if existing is not None and not _is_owned(self._ref, owner.key, existing.meta):
             if not desired.hostnames:
                 return None
@@ -102,12 +104,13 @@ class EndpointWriter:
         self._warn(owner, *desired.warnings, *(SourceWarning("EndpointTargetUnusable", f"{each}.") for each in errors))
         self._warn(owner, *_status_warnings(existing))
         specs, delay_s = self._resolve(owner.key, valid, published)
-        if not specs:
-            messages = (f"{each.hostname}: {each.message}" for each in hostnames.skipped)
-            self._warn(owner, *(SourceWarning("EndpointHostnameLeftOut", each) for each in messages))
+        if not specs and not hostnames.skipped:
             await self._delete(owner.key, existing)
         elif not await self._apply(owner, _build_spec(specs), hostnames, existing):
             delay_s = min(delay_s, REJECTED_RETRY_S)
+        elif existing is not None:
+            regarding = ObjectReference.from_meta(self._ref, owner)
+            delay_s = min(delay_s, self._events.record(regarding, desired.routes, existing))
         delay_s = min(delay_s, desired.requeue_after_s or math.inf)
         return Requeue(delay_s) if delay_s < math.inf else None
 
@@ -157,6 +160,7 @@ class EndpointWriter:
         await self._delete(owner, existing)
 
     async def _delete(self, owner: ObjectKey, existing: EndpointRecordSet | None) -> None:
+        self._events.forget(owner)
         if existing is None or existing.deleting or not _is_owned(self._ref, owner, existing.meta):
             return
         if await delete_unchanged(self._context.client, ENDPOINT_RECORD_SETS, existing.meta):
@@ -202,10 +206,10 @@ class EndpointWriter:
 
 
 def _status_warnings(endpoint: EndpointRecordSet | None) -> list[SourceWarning]:
-    """Return the problems with the choice of Zones, which users look for on the source."""
+    """Return the warnings about private addresses, which users look for on the source."""
     if endpoint is None or endpoint.status.observed_generation != endpoint.meta.generation:
         return []
-    return [SourceWarning(*each) for each in find_warnings(endpoint.status)]
+    return [SourceWarning(PRIVATE_ADDRESS_EVENT, each) for each in find_private_addresses(endpoint.status)]
 
 
 def _build_hostname(name: str, desired: DesiredHostname) -> HostnameSpec:
@@ -222,6 +226,8 @@ def _build_hostname(name: str, desired: DesiredHostname) -> HostnameSpec:
 
 def _build_spec(hostnames: list[HostnameSpec]) -> EndpointRecordSetSpec:
     """Build a spec with the most common targets and origins, and overrides for the hostnames that need more."""
+    if not hostnames:
+        return EndpointRecordSetSpec(hostnames=())
     targets = _most_common([each.targets or () for each in hostnames])
     origins = _most_common([each.origins or () for each in hostnames])
     overrides = []

@@ -12,10 +12,9 @@ from controllers.api.group import RECORD_SETS, ZONES
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.core.zoneunit.inputs import CoreInformers
-from controllers.runtime import metrics
+from controllers.runtime.unprogrammed import UnprogrammedGauges
 from kube import system
 from kube.informer import Change
-from kube.objects import ObjectKey
 
 NO_CONDITION_REASON: Final = "NotJudged"
 """The `reason` label of an object that has no conditions yet."""
@@ -25,8 +24,7 @@ class UnprogrammedMetrics:
     """A tracker of unprogrammed objects by kind and reason, updated from informer events."""
 
     def __init__(self, clock: Callable[[], float] = system.time) -> None:
-        self._clock = clock
-        self._since: dict[tuple[str, str], dict[ObjectKey, float]] = {}
+        self._gauges = UnprogrammedGauges(clock)
         self._unsubscribes: list[Callable[[], None]] = []
 
     def watch(self, informers: CoreInformers) -> None:
@@ -39,31 +37,16 @@ class UnprogrammedMetrics:
     def observe(self, kind: str, change: Change[Zone] | Change[RecordSet]) -> None:
         """Handle an informer event. An object keeps its start time when its reason changes."""
         before, after = _pending_reason(change.old), _pending_reason(change.new)
-        since = self._get_series(kind, before[0]).pop(change.key, None) if before is not None else None
+        since = self._gauges.series(kind, before[0]).pop(change.key, None) if before is not None else None
         if after is not None:
             reason, started = after
-            self._get_series(kind, reason)[change.key] = started if since is None else since
+            self._gauges.series(kind, reason)[change.key] = started if since is None else since
 
     def close(self) -> None:
         """Unsubscribe and remove the series when leadership ends."""
         while self._unsubscribes:
             self._unsubscribes.pop()()
-        self._since.clear()
-        metrics.UNPROGRAMMED.clear()
-        metrics.UNPROGRAMMED_SECONDS.clear()
-
-    def _get_series(self, kind: str, reason: str) -> dict[ObjectKey, float]:
-        """Return the start times of the objects with this kind and reason. Register the gauges on first use."""
-        series = self._since.get((kind, reason))
-        if series is None:
-            series = self._since[kind, reason] = {}
-            metrics.UNPROGRAMMED.labels(kind, reason).set_function(series.__len__)
-            metrics.UNPROGRAMMED_SECONDS.labels(kind, reason).set_function(partial(self._max_age_s, series))
-        return series
-
-    def _max_age_s(self, pending: dict[ObjectKey, float]) -> float:
-        now = self._clock()
-        return max(now - min(pending.values(), default=now), 0.0)
+        self._gauges.close()
 
 
 def _pending_reason(claim: Zone | RecordSet | None) -> tuple[str, float] | None:

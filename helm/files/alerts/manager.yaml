@@ -75,7 +75,7 @@
       summary: The change guard is blocking a change until it is confirmed.
       description: Review the change in the Zone's Programmed condition, then add the confirmation annotation from its message.
   - alert: DnsApiNotProgrammed
-    expr: max by (kind, reason) (dns_api_unprogrammed_seconds) > 1800
+    expr: max by (kind, reason) (dns_api_unprogrammed_seconds{kind!="Hostname"}) > 1800
     for: 5m
     labels:
       severity: warning
@@ -85,6 +85,16 @@
         Find the object with `kubectl get zones,recordsets -A -o wide` and follow the runbook for its reason. NotJudged means that
         no controller has reported on it, so check the manager logs. You can use the reason label to route user errors to the
         object's owner.
+  - alert: DnsApiHostnameNotLive
+    expr: max by (reason) (dns_api_unprogrammed_seconds{kind="Hostname",reason!~"NotSelected|AddressesExcluded"}) > 900
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: A hostname of a Service, Ingress or route has not been live for 15 minutes ({{ $labels.reason }}).
+      description: >-
+        Run `dns-api doctor`, which lists each hostname with its source and the fix. The source's team sees the same in the
+        Events of its object.
   - alert: DnsApiInvalidObjects
     expr: max by (resource) (dns_api_informer_undecodable_objects) > 0
     labels:

@@ -21,7 +21,7 @@ from controllers.apps.endpoint.plan import (
 )
 from controllers.apps.endpoint.routing import convert_endpoint
 from controllers.apps.endpoint.selection import MAX_ZONES_PER_DOMAIN
-from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_warnings
+from controllers.apps.endpoint.status import PRIVATE_ADDRESS_EVENT, build_status, find_private_addresses
 from controllers.apps.shared.deletion_delay import DeletionDelay
 from controllers.apps.shared.filters import SourceFilter, parse_selector
 from controllers.apps.source.gateway_plan import find_unsupported_parents, limit_origins, parse_route
@@ -177,7 +177,7 @@ def test_ambiguity_keeps_records_and_is_reported(views: Views) -> None:
     views.published_in("outside")
     assert not any(each.desired for each in views.plans("one")[HOSTNAME])
     assert views.orphans("one") == []
-    assert [reason for reason, _ in find_warnings(views.report("one"))] == ["EndpointAmbiguousZone"]
+    assert [each.publication and each.publication.reason for each in views.report("one").hostnames] == ["AmbiguousZone"]
     views.view("inside", REJECTED)
     assert views.reason("one") == EndpointReason.RESOLVED
 
@@ -237,7 +237,7 @@ def test_private_address_in_a_public_zone_gets_a_warning(
     store(views.informers.capabilities, "route53", ROUTE53.capability(), namespace="")
     views.zone(spec={"provider": provider.provider.dump()})
     report = views.report(endpoint)
-    assert [PRIVATE in message for _, message in find_warnings(report)] == [True] * warns
+    assert [PRIVATE in message for message in find_private_addresses(report)] == [True] * warns
     assert (report.hostnames[0].placements is not None) is warns
     assert ("Warning" in report.hostnames[0].conditions[0].message) is warns
 

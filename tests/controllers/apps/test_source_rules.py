@@ -191,13 +191,21 @@ def test_webhook_property_counts_once_although_it_has_both_prefixes(count: int, 
 def service_endpoint(caches: Caches, reason: str = "Resolved", generation: int = 2) -> EndpointRecordSet:
     """Store the endpoint of SERVICE, with a status that describes generation 2."""
     resolved = status("Resolved", str(reason == "Resolved"), reason)
-    reported = {**resolved, "hostnames": [{"hostname": HOSTNAME, "conditions": resolved["conditions"]}]}
+    publication = {"state": "Live" if reason == "Resolved" else "Refused", "reason": reason}
+    placement = {
+        "ref": {"namespace": NAMESPACE, "name": "zone"},
+        "reason": "Default",
+        "message": "",
+        "warning": "Private.",
+    }
+    entry = {"hostname": HOSTNAME, "publication": publication, "placements": [placement]}
+    reported = {**resolved, "hostnames": [entry]}
     body = {"spec": {"hostnames": [HOSTNAME]}, "status": reported}
     name, labels = endpoint_key(SERVICES, SERVICE).name, _owner_labels(SERVICES, SERVICE)
     return store(caches.informers.endpoints, name, body, labels=labels, generation=generation)
 
 
-def test_source_is_requeued_only_for_an_edit_or_a_new_warning_of_its_endpoint() -> None:
+def test_source_is_requeued_only_for_an_edit_or_a_new_state_of_its_endpoint() -> None:
     caches = Caches()
     context = source_context(caches, "service")
     controller = SourceController(ServicePlanner(context).source, context)
@@ -206,12 +214,12 @@ def test_source_is_requeued_only_for_an_edit_or_a_new_warning_of_its_endpoint() 
         return set(controller._map_endpoint(Change(new.key, old, new)))
 
     endpoint = service_endpoint(caches)
-    assert requeued(endpoint, service_endpoint(caches, "RecordSetRejected")) == set()
+    assert requeued(endpoint, service_endpoint(caches)) == set()
     assert requeued(None, endpoint) == {SERVICE}
     assert requeued(endpoint, service_endpoint(caches, generation=3)) == {SERVICE}
     assert requeued(endpoint, service_endpoint(caches, "NotSelected")) == {SERVICE}
 
 
-@pytest.mark.parametrize(("generation", "reasons"), [(2, ["EndpointNotSelected"]), (3, [])])
+@pytest.mark.parametrize(("generation", "reasons"), [(2, ["EndpointPrivateAddress"]), (3, [])])
 def test_source_repeats_only_the_current_warnings_of_its_endpoint(generation: int, reasons: list[str]) -> None:
     assert [each.reason for each in _status_warnings(service_endpoint(Caches(), "NotSelected", generation))] == reasons

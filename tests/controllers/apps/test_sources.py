@@ -146,7 +146,7 @@ async def test_service_targets(
 ) -> None:
     service = parse_service(manifest(spec, BALANCED, hostname="a", **annotations))
     default = ServicePlanner(MagicMock(enabled={"service"})).plan(service, {})
-    assert (targets(default), len(default.warnings)) == ((expected, 0) if by_default else ({}, 1))
+    assert (targets(default), len(default.skipped)) == ((expected, 0) if by_default else ({}, 1))
     context = MagicMock(enabled={each.name for each in SERVICE_SOURCES})
     context.app.client.list_pages = list_cluster
     source = ServicePlanner(context).source
@@ -163,7 +163,7 @@ async def test_service_targets(
 
 def test_unusable_service_targets_are_reported() -> None:
     plan = ServicePlanner(MagicMock(enabled={"clusterip"})).plan
-    assert "spec.clusterIP" in plan(parse_service(manifest({}, hostname="a")), {}).warnings[0].message
+    assert "spec.clusterIP" in plan(parse_service(manifest({}, hostname="a")), {}).skipped[0].message
     mixed = plan(parse_service(manifest({}, hostname="a", target="192.0.2.1,lb.test")), {})
     assert targets(mixed) == {"a": "192.0.2.1"}
     assert "lb.test" in mixed.hostnames["a"].targets.errors[0]

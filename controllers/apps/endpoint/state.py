@@ -1,0 +1,173 @@
+"""The state of each requested hostname, which Events, metrics, doctor, trace and the console all report.
+
+A route's team reads these texts although it may have no access to the Gateway's namespace or to the Zone. A message is
+therefore passed on only if it cannot name another tenant's objects.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from controllers.api.condition import (
+    RECONCILING,
+    STALLED,
+    AdvisoryType,
+    Condition,
+    ConditionStatus,
+    ConditionType,
+    Reason,
+    find_condition,
+)
+from controllers.api.endpoint import (
+    MAX_STATE_MESSAGE_CHARS,
+    UNKNOWN_REASONS,
+    EndpointReason,
+    HostnameState,
+    Publication,
+)
+from controllers.api.record_set import RecordSet
+from controllers.apps.endpoint.inputs import EndpointInputs
+from controllers.apps.endpoint.plan import GeneratedRecordSet, HostnamePlan
+from controllers.apps.endpoint.selection import candidate_zones
+from controllers.apps.shared.hostnames import SkippedHostname
+
+LIVE: Final = Publication(state=HostnameState.LIVE, reason=Reason.PROGRAMMED)
+
+_ASK_OWNER: Final = "Ask the Zone's owner to run `dns-api doctor`."
+_WAIT: Final = "Wait. If this lasts, ask the Zone's owner to run `dns-api doctor`."
+_FIXES: Final[dict[str, str]] = {
+    EndpointReason.INVALID_HOSTNAME: "Correct the hostname or its target.",
+    EndpointReason.TOO_MANY_HOSTNAMES: "Split the hostnames across several objects.",
+    EndpointReason.ROUTE_NOT_ACCEPTED: "Check the route's status, and that the Gateway's controller is running.",
+    EndpointReason.NO_MATCHING_LISTENER: "Correct the route, or ask the Gateway's owner for a listener that allows it.",
+    EndpointReason.UNSUPPORTED_ANNOTATION: "Correct or remove that setting.",
+    EndpointReason.NO_TARGETS: "Check that the load balancer, Gateway or Pods have an address, or set a target annotation.",
+    EndpointReason.INVALID_TARGET: "Correct the target.",
+    EndpointReason.SOURCE_DISABLED: "Ask the operator to enable that source, or set a target annotation.",
+    EndpointReason.TARGET_CONFLICT: "Give the sources the same target, or remove the hostname from one of them.",
+    EndpointReason.AMBIGUOUS_ZONE: "Ask the owner of the Zones to say in spec.sources which sources each one publishes.",
+    EndpointReason.NOT_SELECTED: "Change the class, Gateway or labels, or ask the Zone's owner to change spec.sources.",
+    EndpointReason.ADDRESSES_EXCLUDED: "Use an address that the Zone allows, or a hostname in an internal Zone.",
+    EndpointReason.ZONE_DELETING: "Use another hostname, or ask the Zone's owner to keep the Zone.",
+    EndpointReason.NOT_ALLOWED_BY_ZONE: (
+        "Ask the Zone's owner to grant the name to the namespace in spec.allowedRecordSets, or use a granted name."
+    ),
+    EndpointReason.RECORD_SET_NOT_OWNED: "Delete that RecordSet.",
+    EndpointReason.RECORD_SET_REJECTED: "Correct the setting that the message names.",
+    EndpointReason.CONVERSION_FAILED: "Use targets and annotations that the Zone's provider supports.",
+    Reason.RECORD_SET_CONFLICT: "Use another hostname, or have the other records deleted. The Zone's owner can find them.",
+    Reason.PROVIDER_CONFLICT: "Use another hostname, or ask the Zone's owner to adopt or delete the existing records.",
+    Reason.HIDDEN_BY_DELEGATION: "Publish the hostname in the delegated zone, or use another one.",
+}
+_NEUTRAL_MESSAGES: Final[dict[str, str]] = {
+    EndpointReason.TARGET_CONFLICT: "Another source publishes the hostname, and the targets cannot be merged.",
+    EndpointReason.ZONE_NOT_ACCEPTED: "The hostname's Zone is not accepted.",
+    Reason.RECORD_SET_CONFLICT: "The hostname conflicts with other records in the Zone.",
+    Reason.PROVIDER_CONFLICT: "The provider has records for the hostname that belong to someone else.",
+    Reason.HIDDEN_BY_DELEGATION: "The hostname is below a delegation, so its records are not served.",
+    Reason.DENIED_BY_POLICY: "A policy or limit of the Zone denies the records.",
+    Reason.EXTERNAL_RESOURCE_MISMATCH: "The provider has other values for the hostname.",
+    Reason.EXTERNAL_RESOURCE_NOT_FOUND: "The provider does not have the zone or the records.",
+    Reason.PROVIDER_ACCESS_DENIED: "The provider denies the Zone's credentials access.",
+    Reason.PROVIDER_INVALID_REQUEST: "The provider rejected the records.",
+}
+"""Replacements for messages that can name other tenants' objects, or details of the Zone's account."""
+_OWN_RECORD_REASONS: Final = frozenset({Reason.NOT_ALLOWED_BY_ZONE, Reason.INVALID_PROVIDER_PAYLOAD})
+"""The reasons of a RecordSet whose messages describe only that RecordSet."""
+_NOT_PUBLISHED: Final = "The Zone has not published the current records."
+_OBSERVING_PROVIDER: Final = "external.dns.appthrust.io"
+"""The provider that waits for an operator to make each change."""
+_WORST_FIRST: Final = (HostnameState.REFUSED, HostnameState.FROZEN, HostnameState.WAITING, HostnameState.LIVE)
+
+
+def planned_state(
+    plan: HostnamePlan, skipped: SkippedHostname | None, own: Sequence[RecordSet], inputs: EndpointInputs
+) -> Publication | None:
+    """Return the state of a hostname in the spec, or None if it is outside all Zones.
+
+    `skipped` is set if the source only keeps the hostname as it was. `own` holds the hostname's RecordSets.
+    """
+    failure = plan.failure
+    if failure is not None and failure.reason is EndpointReason.ZONE_NOT_FOUND:
+        return None
+    if failure is None:
+        states = [_record_set_state(each, own, inputs) for each in plan.desired]
+        worst = min(states, key=lambda each: _WORST_FIRST.index(each.state), default=LIVE)
+        if skipped is not None and worst.state is HostnameState.LIVE:
+            return explain(HostnameState.FROZEN, skipped.reason, skipped.message)
+        return worst
+    if failure.reason is EndpointReason.TARGET_CONFLICT:
+        state = HostnameState.REFUSED  # The published records are those of the other source.
+    elif failure.reason in UNKNOWN_REASONS:
+        state = HostnameState.WAITING
+    else:
+        state = _refused_or_frozen(own, inputs)
+    return explain(state, failure.reason, failure.message)
+
+
+def skipped_state(skipped: SkippedHostname) -> Publication:
+    """Return the state of a hostname that its source could not put into the spec."""
+    state = HostnameState.WAITING if skipped.waiting else HostnameState.REFUSED
+    return explain(state, skipped.reason, skipped.message)
+
+
+def is_outside_zones(skipped: SkippedHostname, inputs: EndpointInputs) -> bool:
+    """Return whether a hostname is some other DNS service's business. Nobody can publish an invalid one."""
+    if skipped.reason is EndpointReason.INVALID_HOSTNAME:
+        return False
+    return not candidate_zones(skipped.hostname, inputs.zones_for_domain)
+
+
+def explain(state: HostnameState, reason: str, message: str) -> Publication:
+    """Build a state other than Live, with the fix for its reason."""
+    return Publication(
+        state=state,
+        reason=reason,
+        message=_NEUTRAL_MESSAGES.get(reason, message)[:MAX_STATE_MESSAGE_CHARS],
+        fix=_FIXES.get(reason, _WAIT if state is HostnameState.WAITING else _ASK_OWNER),
+    )
+
+
+def with_start_time(new: Publication | None, before: Publication | None, now: str) -> Publication | None:
+    """Set `since`. It survives a change of the reason, so that a flapping problem still raises an alert."""
+    if new is None:
+        return None
+    if before is not None and before.is_live == new.is_live:
+        return new.model_copy(update={"since": before.since})
+    return new.model_copy(update={"since": now})
+
+
+def _record_set_state(desired: GeneratedRecordSet, own: Sequence[RecordSet], inputs: EndpointInputs) -> Publication:
+    existing = desired.existing
+    if existing is None or not desired.up_to_date or existing.status.observed_generation != existing.meta.generation:
+        return explain(HostnameState.WAITING, Reason.PROVIDER_CHANGE_PENDING, _NOT_PUBLISHED)
+    conditions = existing.status.conditions
+    if desired.programmed:
+        remark = find_condition(conditions, AdvisoryType.WARNING)
+        if remark is not None and remark.reason == Reason.HIDDEN_BY_DELEGATION:
+            return _explain_condition(HostnameState.REFUSED, remark)
+        return LIVE
+
+    accepted = find_condition(conditions, ConditionType.ACCEPTED)
+    if accepted is not None and accepted.status is ConditionStatus.FALSE:
+        zone = inputs.zone_for(existing)
+        in_same_zone = (each for each in own if inputs.zone_for(each) is zone)
+        return _explain_condition(_refused_or_frozen(in_same_zone, inputs), accepted)
+    if stalled := find_condition(conditions, STALLED):
+        waits_for_operator = existing.spec.provider.name == _OBSERVING_PROVIDER
+        waits_for_access = stalled.reason == Reason.PROVIDER_ACCESS_DENIED
+        is_waiting = waits_for_operator or waits_for_access
+        return _explain_condition(HostnameState.WAITING if is_waiting else HostnameState.REFUSED, stalled)
+    progress = find_condition(conditions, RECONCILING)
+    return explain(HostnameState.WAITING, progress.reason if progress else Reason.RECONCILING, _NOT_PUBLISHED)
+
+
+def _explain_condition(state: HostnameState, condition: Condition) -> Publication:
+    message = condition.message if condition.reason in _OWN_RECORD_REASONS else _NOT_PUBLISHED
+    return explain(state, condition.reason, message)
+
+
+def _refused_or_frozen(record_sets: Iterable[RecordSet], inputs: EndpointInputs) -> HostnameState:
+    has_old_records = any(inputs.context.is_published(each) for each in record_sets if not each.deleting)
+    return HostnameState.FROZEN if has_old_records else HostnameState.REFUSED

@@ -1,0 +1,156 @@
+"""Events that show the states of hostnames on the objects that request them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from controllers.api.endpoint import EndpointReason, EndpointRecordSet, HostnameState, Publication
+from controllers.apps.endpoint.state import explain, skipped_state
+from controllers.apps.shared.context import AppContext
+from controllers.apps.source.plan import RouteRequest
+from controllers.runtime.recorder import EventType
+from kube.objects import ObjectKey, ObjectReference
+from kube.text import format_list
+from kube.timestamp import parse_time
+
+REPEAT_S: Final = 1800.0
+"""API servers delete an Event after an hour, and a problem must stay visible for as long as it lasts."""
+ORDINARY_WAIT_S: Final = 30.0
+"""Every change waits for a moment. Only a longer wait gets an Event."""
+MAX_PROBLEMS: Final = 5
+"""The most Events about the problems of one object. Hostnames with the same problem share one."""
+MAX_LISTED_HOSTNAMES: Final = 5
+_ROUTE_REASONS: Final = (
+    EndpointReason.ROUTE_NOT_ACCEPTED,
+    EndpointReason.NO_MATCHING_LISTENER,
+    EndpointReason.UNSUPPORTED_ANNOTATION,
+)
+"""The reasons whose messages describe one particular route."""
+
+States = Mapping[str, Publication]
+
+
+@dataclass(frozen=True, slots=True)
+class _StateEvent:
+    state: HostnameState
+    message: str
+
+    @property
+    def reason(self) -> str:
+        return f"Hostname{self.state}"
+
+
+_Sent = dict[_StateEvent, float]
+"""The Events that describe an object now, and the monotonic time at which each was last recorded."""
+
+
+class HostnameEvents:
+    """A recorder of state changes for one kind of source. Create one for each leader term."""
+
+    def __init__(self, context: AppContext) -> None:
+        self._context = context
+        self._sent: dict[ObjectKey, dict[ObjectReference, _Sent]] = {}
+
+    def record(
+        self, owner: ObjectReference, routes: Sequence[RouteRequest] | None, endpoint: EndpointRecordSet
+    ) -> float:
+        """Record the Events that are due on a source or its routes. Return the seconds until the next one, or infinity."""
+        if endpoint.status.observed_generation != endpoint.meta.generation:
+            return math.inf  # The status write that follows requeues the source.
+        states = {each.hostname: each.publication for each in endpoint.status.hostnames if each.publication}
+        by_object = {owner: states} if routes is None else _states_by_route(routes, states)
+        key = ObjectKey(owner.namespace, owner.name)
+        previous = self._sent.get(key, {})
+        self._sent[key] = {regarding: previous.get(regarding, {}) for regarding in by_object}
+        delays_s = [
+            self._record_on(regarding, by_object[regarding], sent) for regarding, sent in self._sent[key].items()
+        ]
+        return min(delays_s, default=math.inf)
+
+    def forget(self, owner: ObjectKey) -> None:
+        self._sent.pop(owner, None)
+
+    def _record_on(self, regarding: ObjectReference, states: States, sent: _Sent) -> float:
+        now = self._context.clock()
+        ends_problem = any(each.state is not HostnameState.LIVE for each in sent)
+        waits_s = {name: wait_s for name, each in states.items() if (wait_s := self._remaining_wait_s(each)) > 0}
+        live = {name: each for name, each in states.items() if each.is_live}
+        problems = {name: each for name, each in states.items() if name not in live and name not in waits_s}
+
+        delays_s = list(waits_s.values())
+        current = list(_describe(problems))[:MAX_PROBLEMS]
+        for event in current:
+            if now >= sent.get(event, -math.inf) + REPEAT_S:
+                kind = EventType.NORMAL if event.state is HostnameState.WAITING else EventType.WARNING
+                self._context.recorder.event(regarding, kind, event.reason, event.message)
+                sent[event] = now
+            delays_s.append(sent[event] + REPEAT_S - now)
+        if waits_s:
+            # The live hostnames are announced together, once the change has settled.
+            superseded = [each for each in sent if each not in current]
+            _drop(sent, superseded[:-MAX_PROBLEMS])
+            return min(delays_s)
+
+        for event in _describe(live):
+            current.append(event)
+            if event not in sent:
+                self._announce(regarding, event, live, ends_problem=ends_problem)
+                sent[event] = now
+        _drop(sent, [each for each in sent if each not in current])
+        return min(delays_s, default=math.inf)
+
+    def _announce(self, regarding: ObjectReference, event: _StateEvent, live: States, *, ends_problem: bool) -> None:
+        # A new leader must not announce every hostname in the cluster again.
+        is_news = any(self._age_s(each) < 2 * ORDINARY_WAIT_S for each in live.values())
+        if ends_problem:
+            self._context.recorder.event(regarding, EventType.NORMAL, event.reason, event.message)
+        elif is_news:
+            self._context.recorder.routine_event(regarding, event.reason, event.message)
+
+    def _remaining_wait_s(self, publication: Publication) -> float:
+        """Return how much longer a hostname may wait before that is worth an Event."""
+        if publication.state is not HostnameState.WAITING:
+            return 0.0
+        return ORDINARY_WAIT_S - self._age_s(publication)
+
+    def _age_s(self, publication: Publication) -> float:
+        since = parse_time(publication.since)
+        return math.inf if since is None else (self._context.wall_clock() - since).total_seconds()
+
+
+def _drop(sent: _Sent, events: Iterable[_StateEvent]) -> None:
+    for each in events:
+        del sent[each]
+
+
+def _states_by_route(routes: Iterable[RouteRequest], states: States) -> dict[ObjectReference, dict[str, Publication]]:
+    """Give each route the states of its own hostnames, and never the explanation that belongs to another route."""
+    found: dict[ObjectReference, dict[str, Publication]] = {}
+    for request in routes:
+        shared, skipped = states.get(request.hostname), request.skipped
+        if shared is None:
+            continue
+        if skipped is None and shared.reason in _ROUTE_REASONS:
+            continue  # The status does not reflect this route yet.
+        if skipped is None:
+            own = shared
+        elif skipped.reason == shared.reason and shared.state is HostnameState.FROZEN:
+            own = explain(HostnameState.FROZEN, skipped.reason, skipped.message)
+        else:
+            own = skipped_state(skipped).model_copy(update={"since": shared.since})
+        found.setdefault(request.route, {})[request.hostname] = own
+    return found
+
+
+def _describe(states: States) -> Iterator[_StateEvent]:
+    """Yield one Event for each group of hostnames with the same explanation, those that are only waiting last."""
+    groups: dict[tuple[HostnameState, str], list[str]] = {}
+    for name, each in sorted(states.items(), key=lambda item: (item[1].state is HostnameState.WAITING, item[0])):
+        explanation = "" if each.is_live else f" ({each.reason}): {each.message} Fix: {each.fix}"
+        groups.setdefault((each.state, explanation), []).append(name)
+    for (state, explanation), names in groups.items():
+        subject = f"{format_list(names, MAX_LISTED_HOSTNAMES)} {'is' if len(names) == 1 else 'are'}"
+        yield _StateEvent(state, f"{subject} {state.lower()}{explanation or '.'}")

@@ -1,0 +1,191 @@
+"""The state of a requested hostname, in Events, doctor, trace and metrics."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+import pytest
+from prometheus_client import REGISTRY
+
+from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS
+from controllers.apps.source.events import MAX_PROBLEMS, ORDINARY_WAIT_S, REPEAT_S
+from controllers.runtime.recorder import EVENTS
+from kube.timestamp import format_now
+from tests.simulation.cluster import Features, Object, run_cluster
+from tests.simulation.site import OUTSIDER, PLATFORM, RIVAL, SHOP, Site, create_namespaces
+
+SETTLE_S = 10.0
+ANNOTATION = "external-dns.alpha.kubernetes.io/"
+GATEWAY_API = "gateway.networking.k8s.io/v1"
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    with run_cluster(Features(sources=frozenset({"service", "ingress", "gateway"})), 0) as cluster:
+        create_namespaces(cluster)
+        created = Site(cluster, "example")
+        created.create()
+        yield created
+        assert cluster.world.logged_errors() == ""
+
+
+def apply(site: Site, obj: Object, status: Object) -> None:
+    site.cluster.apply(obj)
+    site.cluster.apply(
+        {key: value for key, value in obj.items() if key != "spec"} | {"status": status}, subresource="status"
+    )
+    site.cluster.world.sleep(SETTLE_S)
+
+
+def ingress(site: Site, namespace: str, *hosts: str, address: str = "192.0.2.9", **annotations: str) -> Object:
+    prefixed = {ANNOTATION + name: value for name, value in annotations.items()}
+    metadata = {"namespace": namespace, "name": "web", "annotations": prefixed}
+    spec = {"rules": [{"host": each} for each in hosts]}
+    obj = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+    apply(site, obj, {"loadBalancer": {"ingress": [{"ip": address}] if address else []}})
+    return obj
+
+
+def events(site: Site, namespace: str, name: str = "web") -> list[Object]:
+    found = (each for each in site.cluster.list(EVENTS) if each["metadata"]["namespace"] == namespace)
+    return sorted(
+        (each for each in found if each["involvedObject"]["name"] == name), key=lambda each: each["lastTimestamp"]
+    )
+
+
+def states(site: Site) -> dict[str, str]:
+    entries = (entry for each in site.cluster.list(ENDPOINT_RECORD_SETS) for entry in each["status"]["hostnames"])
+    return {
+        each["hostname"]: "{state}/{reason}".format(**each["publication"]) for each in entries if "publication" in each
+    }
+
+
+def findings(site: Site) -> list[Object]:
+    output = json.loads(site.cluster.cli.run("doctor", "-o", "json").stdout)
+    return [each for each in output["findings"] if each["check"] == "hostnames"]
+
+
+def gauge(name: str, reason: str) -> float:
+    return REGISTRY.get_sample_value(f"dns_api_unprogrammed_{name}", {"kind": "Hostname", "reason": reason}) or 0
+
+
+def test_refused_hostname_is_reported_everywhere_until_it_is_granted(site: Site) -> None:
+    obj = ingress(site, OUTSIDER, "shop.example.test")
+    (event,) = events(site, OUTSIDER)
+    assert (event["type"], event["reason"]) == ("Warning", "HostnameRefused")
+    assert event["message"].startswith("shop.example.test is refused (NotAllowedByZone)")
+    assert "spec.allowedRecordSets" in event["message"]
+    # `kubectl describe` finds Events by UID.
+    assert event["involvedObject"]["uid"] == (site.cluster.get(obj) or {})["metadata"]["uid"]
+    (finding,) = findings(site)
+    assert (finding["result"], finding["subject"]) == ("failed", f"shop.example.test (Ingress {OUTSIDER}/web)")
+    trace = site.cluster.cli.run("trace", "shop.example.test")
+    assert (trace.code, "refused (NotAllowedByZone)" in trace.stdout.splitlines()[-1]) == (1, True)
+    assert gauge("objects", "NotAllowedByZone") == 1
+    assert gauge("seconds", "NotAllowedByZone") >= SETTLE_S - 1
+
+    site.granted.append(OUTSIDER)
+    site.cluster.apply(site.public_zone())
+    site.cluster.world.sleep(SETTLE_S)
+    assert events(site, OUTSIDER)[-1]["message"] == "shop.example.test is live."
+    assert [each["result"] for each in findings(site)] == ["ok"]
+    assert gauge("objects", "NotAllowedByZone") == 0
+
+
+@pytest.mark.slow
+def test_only_a_problem_is_repeated_before_its_event_expires(site: Site) -> None:
+    ingress(site, OUTSIDER, "refused.example.test")
+    ingress(site, SHOP, "www.example.test")
+    ingress(site, SHOP, "www.example.test", address="192.0.2.10")
+    site.cluster.world.sleep(REPEAT_S)
+    assert [(each["reason"], each["count"]) for each in events(site, OUTSIDER)] == [("HostnameRefused", 1)] * 2
+    assert [(each["reason"], each["count"]) for each in events(site, SHOP)] == [("HostnameLive", 1)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("address", ["192.0.2.9", ""])
+def test_hostname_is_quiet_until_a_zone_contains_it(site: Site, address: str) -> None:
+    ingress(site, OUTSIDER, "www.other.test", address=address)
+    site.cluster.world.sleep(2 * ORDINARY_WAIT_S)
+    assert [each for each in site.cluster.list(EVENTS) if each["metadata"]["namespace"] == OUTSIDER] == []
+    assert [each["message"] for each in findings(site)] == ["none"]
+    assert gauge("objects", "ZoneNotFound") == gauge("objects", "NoTargets") == 0
+
+    Site(site.cluster, "other").create()
+    site.cluster.world.sleep(SETTLE_S)
+    assert states(site) == {"www.other.test": "Refused/NotAllowedByZone" if address else "Waiting/NoTargets"}
+
+
+@pytest.mark.slow
+def test_hostname_without_an_address_waits_and_then_freezes(site: Site) -> None:
+    ingress(site, SHOP, "www.example.test", address="")
+    assert (states(site), events(site, SHOP)) == ({"www.example.test": "Waiting/NoTargets"}, [])
+    site.cluster.world.sleep(ORDINARY_WAIT_S)
+    assert [(each["type"], each["reason"]) for each in events(site, SHOP)] == [("Normal", "HostnameWaiting")]
+    assert [each["result"] for each in findings(site)] == ["warning"]
+
+    ingress(site, SHOP, "www.example.test")
+    assert states(site) == {"www.example.test": "Live/Programmed"}
+    obj = ingress(site, SHOP, "www.example.test", address="")
+    assert states(site) == {"www.example.test": "Frozen/NoTargets"}
+    site.cluster.world.sleep(300)
+    assert states(site) == {"www.example.test": "Waiting/NoTargets"}
+    site.public.wait_for("www")
+    site.cluster.delete(obj)
+    site.cluster.world.sleep(SETTLE_S)
+    assert (site.cluster.list(ENDPOINT_RECORD_SETS), gauge("objects", "NoTargets")) == ([], 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("annotations", "reason"), [({"alias": "perhaps"}, "UnsupportedAnnotation"), ({"target": "1.2.3"}, "InvalidTarget")]
+)
+def test_mistake_freezes_a_published_hostname_and_refuses_a_new_one(
+    site: Site, annotations: dict[str, str], reason: str
+) -> None:
+    ingress(site, SHOP, "old.example.test")
+    ingress(site, SHOP, "old.example.test", "new.example.test", **annotations)
+    assert states(site) == {"old.example.test": f"Frozen/{reason}", "new.example.test": f"Refused/{reason}"}
+    assert f"is frozen ({reason})" in site.cluster.cli.ok("trace", "old.example.test").splitlines()[-1]
+
+
+@pytest.mark.slow
+def test_many_refused_hostnames_cause_few_events_and_findings(site: Site) -> None:
+    hosts = [f"h{number}.example.test" for number in range(200)]
+    ingress(site, OUTSIDER, *hosts)
+    ingress(site, SHOP, "not.granted.example.test")
+    (event,) = events(site, OUTSIDER)
+    assert "and 195 more are refused" in event["message"]
+    subjects = [each["subject"] for each in findings(site)]
+    assert (len(subjects), f"not.granted.example.test (Ingress {SHOP}/web)" in subjects) == (12, True)
+
+    # Each of these has a message of its own.
+    entries = ",".join(
+        f"{'x' * (64 + number)}.example.test,{'!#$%&()+=?'[number]}.example.test" for number in range(10)
+    )
+    ingress(site, RIVAL, "www.example.test", hostname=entries)
+    assert 0 < len([each for each in events(site, RIVAL) if each["type"] == "Warning"]) <= MAX_PROBLEMS
+
+
+@pytest.mark.slow
+def test_each_route_of_a_shared_gateway_gets_only_its_own_state(site: Site) -> None:
+    listener = {"name": "http", "port": 80, "protocol": "HTTP", "allowedRoutes": {"namespaces": {"from": "All"}}}
+    gateway = {"apiVersion": GATEWAY_API, "kind": "Gateway", "metadata": {"namespace": PLATFORM, "name": "edge"}}
+    gateway["spec"] = {"gatewayClassName": "any", "listeners": [listener]}
+    apply(site, gateway, {"addresses": [{"type": "IPAddress", "value": "192.0.2.9"}]})
+
+    def route(namespace: str, accepted: str) -> None:
+        parent = {"namespace": PLATFORM, "name": "edge"}
+        obj = {"apiVersion": GATEWAY_API, "kind": "HTTPRoute", "metadata": {"namespace": namespace, "name": "web"}}
+        obj["spec"] = {"hostnames": ["www.example.test"], "parentRefs": [parent]}
+        since = "2000-01-01T00:00:00Z" if accepted == "False" else format_now()
+        condition = {"type": "Accepted", "status": accepted, "reason": "Test", "lastTransitionTime": since}
+        apply(site, obj, {"parents": [{"parentRef": parent, "controllerName": "a/b", "conditions": [condition]}]})
+
+    route(RIVAL, "False")
+    route(SHOP, "True")
+    assert [each["message"] for each in events(site, SHOP)] == ["www.example.test is live."]
+    assert {each["reason"] for each in events(site, RIVAL)} == {"HostnameRefused"}
+    assert not any(SHOP in each["message"] for each in events(site, RIVAL))
+    assert events(site, PLATFORM, "edge") == []
