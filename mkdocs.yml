@@ -55,6 +55,7 @@ nav:
     - guides/standalone.md
     - guides/team.md
     - guides/kubernetes.md
+    - guides/cluster-dns.md
     - guides/backup-and-upgrade.md
     - guides/troubleshooting.md
     - guides/audit.md

@@ -97,7 +97,7 @@ spec:
                           description: Time to live in seconds. Defaults to 300.
                         alias:
                           type: boolean
-                          description: Whether to prefer a Route 53 alias to a CNAME.
+                          description: Whether to prefer an alias to a CNAME, on Route 53 and in hosted zones.
                         evaluateTargetHealth:
                           type: boolean
                           description: Whether a Route 53 alias checks the health of its target. Defaults to true.

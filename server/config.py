@@ -107,6 +107,7 @@ class ServerConfig:
         proxies: Peers that must send a PROXY header. No other peer may send one.
         minimal_responses: Whether to omit the addresses of MX, SRV, SVCB and HTTPS targets.
         rotate_addresses: Whether to vary the order of A and AAAA answers.
+        follow_cnames: Whether a query with the RD bit gets the rest of a CNAME chain from the other served zones.
         update_gateway: Where to forward dynamic updates. Without it, they get NOTIMP.
         update_secrets: The secrets of a gateway in this process, which let authentic updates bypass a flood.
     """
@@ -135,5 +136,6 @@ class ServerConfig:
     transfer: TransferConfig = field(default_factory=TransferConfig)
     minimal_responses: bool = False
     rotate_addresses: bool = False
+    follow_cnames: bool = False
     update_gateway: Gateway | None = None
     update_secrets: SecretLookup | None = None

@@ -182,6 +182,7 @@ class Listeners:
             delegate,
             minimal_responses=config.minimal_responses,
             rotate_addresses=config.rotate_addresses,
+            follow_cnames=config.follow_cnames,
             forwarder=forwarder,
         )
         return ListenerContext(

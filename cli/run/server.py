@@ -132,6 +132,12 @@ class AnswerOptions:
     rotate_addresses: Annotated[
         bool, typer.Option("--rotate-addresses", help="Vary the order of A and AAAA records between answers.")
     ] = False
+    follow_cnames: Annotated[
+        bool,
+        typer.Option(
+            "--follow-cnames", help="Follow CNAMEs into the other zones of the server, for dnsmasq and CoreDNS."
+        ),
+    ] = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -358,6 +364,7 @@ class ServerOptions:
             nsid=self.identity.nsid.encode(),
             minimal_responses=self.answers.minimal_responses,
             rotate_addresses=self.answers.rotate_addresses,
+            follow_cnames=self.answers.follow_cnames,
             cookie_secrets=self.limits.cookie_secrets,
             rate_limit=self.limits.rate,
             proxies=self.listeners.proxies,

@@ -85,6 +85,8 @@ def _section_of(option: str) -> str:
         return _DYNDNS
     if option.startswith("audit_"):
         return _AUDIT
+    if option == "follow_cnames_in":
+        return _SERVER_SECTIONS["answers"]
     if option == "log_format":
         return _SERVER_SECTIONS["logging"]
     if option.startswith(("health_check_", *(f"{each.name}_" for each in REGISTRATIONS))):

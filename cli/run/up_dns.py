@@ -49,6 +49,10 @@ class DnsOptions:
             metavar="NAME=[HOST]:PORT",
         ),
     ] = None
+    follow_cnames_in: Annotated[
+        list[str] | None,
+        typer.Option(help="Like --follow-cnames, but only for this --server-group. Repeatable.", metavar="NAME"),
+    ] = None
     log_level: LogLevelOption = LogLevel.WARNING
     log_format: LogFormatOption = LogFormat.TEXT
 
@@ -58,7 +62,12 @@ class DnsOptions:
         if self.dns:
             others = config.listen if self.server.listeners.listen else ()
             config = replace(config, listen=parse_addresses(self.dns, "--dns") + others)
-        return NameServers(self.data_dir, config, _parse_server_groups(self.server_group or [], config.listen))
+        groups = _parse_server_groups(self.server_group or [], config.listen)
+        following = self.follow_cnames_in or []
+        if unknown := [each for each in following if each not in groups]:
+            message = f"the group {unknown[0]!r} is not served; add --server-group {unknown[0]}=HOST:PORT"
+            raise typer.BadParameter(message, param_hint="--follow-cnames-in")
+        return NameServers(self.data_dir, config, groups, following)
 
     def prepare_process(self) -> None:
         configure_logging(log_format=self.log_format, level=self.log_level)

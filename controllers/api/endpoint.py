@@ -211,7 +211,9 @@ class EndpointOptions(Model):
     """Settings of the records for a hostname's targets. A provider uses those that apply to it."""
 
     ttl: Ttl = None
-    alias: Annotated[bool | None, Field(description="Whether to prefer a Route 53 alias to a CNAME.")] = None
+    alias: Annotated[
+        bool | None, Field(description="Whether to prefer an alias to a CNAME, on Route 53 and in hosted zones.")
+    ] = None
     evaluate_target_health: Annotated[
         bool | None, Field(description="Whether a Route 53 alias checks the health of its target. Defaults to true.")
     ] = None

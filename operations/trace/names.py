@@ -9,10 +9,11 @@ from typing import Final
 
 import dns.rdatatype
 
+from controllers.api.endpoint_group import ENDPOINT_MANAGER, MANAGED_BY_LABEL
 from controllers.api.record_set import parse_record_set
 from controllers.api.routing import HealthState, read_health
 from controllers.probe.address import Address
-from controllers.probe.answer import Answer, AnswerKind, Question
+from controllers.probe.answer import Answer, AnswerKind, Question, parse_answer
 from controllers.providers.external.comparison import format_answer, format_values
 from kube.text import format_list
 from operations.record.apex import is_hosted
@@ -25,6 +26,7 @@ from operations.trace.zones import Authority, ZoneWalker
 from operations.verify import compare_answer, desired_record_set
 from operations.zone.location import provider_of
 from operations.zone.manifests import Manifest
+from operations.zone.views import server_group_of
 from operations.zone_servers import ServerFinder, is_example_name
 from zonemodel.audit import is_validation_name
 from zonemodel.name import ancestors
@@ -157,7 +159,7 @@ class NameWalker:
         self, start: Lookup, types: Sequence[str], link: Link | None, seen: Sequence[str]
     ) -> list[Lookup]:
         """Follow CNAME records and aliases to the end, and report an end without records. `link` led to `start`."""
-        chain, is_first = [start], link is None
+        chain = [start]
         while target := chain[-1].target:
             current = chain[-1]
             self._check_records(current)
@@ -178,11 +180,7 @@ class NameWalker:
                 wanted = ADDRESSES if record.type in ADDRESSES else [record.type]  # Route 53 has aliases of any type.
                 await self._follow(await self._look_up(target, wanted), wanted, alias, visited)
         self._check_records(end)
-        # A CNAME can also lead to a domain that only receives mail.
-        is_mail_domain = is_first and len(chain) > 1 and self._kind is None and end.find("MX") is not None
-        if end.is_denied and is_mail_domain:
-            chain[-1] = await self._look_up(end.name, ["MX"])
-        elif end.is_denied:
+        if end.is_denied:
             self._report_missing(end, types, link)
         return chain
 
@@ -286,6 +284,9 @@ class NameWalker:
             if answer.values == expected or (answer.values and not is_fixed):
                 self.log.add(Status.OK, f"the resolver {resolver} answers {kind} {format_values(answer.values)}")
                 return
+            if _stops_early(answer, first):
+                self._report_unfinished_chain(resolver, answer, chain, kind)
+                return
             message = f"the resolver {resolver} answers {format_values(answer.values) or _summarize({kind: answer})}"
             if first.authority.is_delegated and not has_views:
                 fix = "wait for its cache to expire or flush it, and check its forwarding and DNSSEC settings"
@@ -294,6 +295,33 @@ class NameWalker:
             self.log.add(Status.NOTE, f"{message}, so it has an old answer or does not use this zone")
         if not first.authority.is_delegated:
             self.forwarding = f"{first.authority} to {first.authority.targets[0].address}"
+            await self._check_forwarded_answer(first.authority, chain, kind)
+
+    def _report_unfinished_chain(self, resolver: Address, answer: Answer, chain: Sequence[Lookup], kind: str) -> None:
+        """Report a resolver whose clients get the CNAME, but not the records at its end."""
+        last = answer.chain[-1]
+        message = f"the resolver {resolver} answers {chain[0].name} with a CNAME to {last} but no {kind} record"
+        if answer.rcode == "NXDOMAIN":
+            fix = f"have it forward the zone of {last} too, or flush its cache"
+            self.log.add(Status.PROBLEM, f"{message}, because it does not find that name", fix=fix)
+            return
+        message += ", as a forwarder such as dnsmasq or CoreDNS does, which does not follow CNAMEs"
+        self.log.add(Status.PROBLEM, message, fix=_advise_forwarder(chain))
+
+    async def _check_forwarded_answer(self, authority: Authority, chain: Sequence[Lookup], kind: str) -> None:
+        """Warn if a forwarder would get a chain without its end. Without a delegation, that is how clients get here."""
+        if len(chain) == 1:
+            return
+        question = _question(chain[0].name, kind)
+        for target in authority.targets:
+            if not self._client.may_query(target.address):
+                continue
+            reply = await self._client.query(target.address, question, recursion=True)
+            answer = reply if isinstance(reply, Answer) else parse_answer(reply, question, authority.domain)
+            if _stops_early(answer, chain[0]):
+                message = f"a forwarder such as dnsmasq or CoreDNS gets only a CNAME to {answer.chain[-1]}, and does not follow it"
+                self.log.add(Status.WARNING, message, fix=_advise_forwarder(chain))
+                return
 
     # Judging
 
@@ -480,6 +508,28 @@ def _is_predictable(zone: ZoneRecords, record: Record, name: str) -> bool:
     # Other providers can proxy a name, flatten a CNAME at the apex, or mix in the members of other writers.
     is_flattened = record.type == "CNAME" and record.fqdn == zone.domain
     return is_hosted(zone.zone) or (_has_fixed_values(record) and not is_flattened)
+
+
+def _stops_early(answer: Answer, start: Lookup) -> bool:
+    """Return whether an answer has the CNAME that the servers have at `start`, but no records at the end of the chain."""
+    return answer.outcome is AnswerKind.ALIAS and not answer.values and answer.chain[0] == start.target
+
+
+def _advise_forwarder(chain: Sequence[Lookup]) -> str:
+    """Say how to get the end of a chain into the answer that a forwarder receives."""
+    first, zones = chain[0], [each.zone for each in chain]
+    if first.zone is None or not is_hosted(first.zone.zone):
+        return "use a recursive resolver for this zone, or replace the CNAME with addresses"
+    group = server_group_of(first.zone.zone)
+    if all(each is not None and is_hosted(each.zone) and server_group_of(each.zone) == group for each in zones):
+        return "start the zone's name servers with --follow-cnames (in the chart, followCnames: true)"
+    record = first.find("CNAME")
+    if record is None or not set(chain[-1].data) & set(ADDRESSES):
+        return "use a recursive resolver for this zone"
+    if record.manifest["metadata"].get("labels", {}).get(MANAGED_BY_LABEL) == ENDPOINT_MANAGER:
+        return "publish an alias instead, with the annotation external-dns.kubernetes.io/alias=true on its source"
+    command = first.zone.command("set", record.fqdn, "ALIAS", f"{first.target}.")
+    return advise(record, f"replace the CNAME with an alias: {command}")
 
 
 def _advise_drift(zone: ZoneRecords) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final, Protocol
@@ -31,9 +32,10 @@ from server.protocol.wire import HEADER_BYTES, NOTIFY, QUERY, UPDATE, DeferredRe
 from server.zone.catalog import Catalog
 from server.zone.dnssec import DnssecProofs
 from server.zone.encode import TRUNCATED, Answer, encode_headers, encode_reply
-from server.zone.lookup import SERVICE_TARGET_OFFSETS, resolve
+from server.zone.lookup import SERVICE_TARGET_OFFSETS, LookupResult, resolve
 from server.zone.version import Zone
 from zonemodel import rdtype
+from zonemodel.name import WireName
 from zonemodel.rrset import RRset
 
 
@@ -64,6 +66,7 @@ class AnswerPolicy:
     delegate: QueryDelegate | None = None
     minimal_responses: bool = False
     rotate_addresses: bool = False
+    follow_cnames: bool = False
     forwarder: UpdateForwarder | None = None
 
 
@@ -143,8 +146,8 @@ class Responder:
         zone = self._catalog.zones.get(apex)
         if zone is None:
             return self._reject(query, question, NOT_READY)
-        dnssec_ok, max_octets = query.edns is not None and query.edns.dnssec_ok, self._limit_bytes(query)
-        compute = partial(self._compute_answer, question, zone, query.transport, dnssec_ok)
+        max_octets = self._limit_bytes(query)
+        compute = partial(self._compute_answer, query, question, zone)
         if query.transport:
             answer = compute(_MAX_INLINE_OCTETS)
             if len(answer.body) > _MAX_INLINE_OCTETS:
@@ -153,32 +156,39 @@ class Responder:
             answer = compute(max_octets)
         return self._build_reply(query, question, answer)
 
-    def _compute_answer(
-        self,
-        question: Question,
-        zone: Zone,
-        transport: Transport,
-        dnssec_ok: bool,
-        max_octets: int,
-    ) -> Answer:
+    def _compute_answer(self, query: Query, question: Question, zone: Zone, max_octets: int) -> Answer:
         """Compute the answer, stopping early once it exceeds `max_octets`."""
+        reply = self._look_up(query, zone, question.name, question.qtype, max_octets)
+        # A forwarder sets RD, and hands our answer to its client as it is. A resolver clears RD, and would discard the
+        # records of other zones anyway (RFC 2181 section 5.4.1).
+        crosses_zones = self._policy.follow_cnames and _recursion_desired(query.packet)
+        while crosses_zones and (name := reply.next_name) is not None:
+            apex = self._catalog.find(name, question.qtype)
+            if apex is None or (other := self._catalog.zones.get(apex)) is None:
+                break
+            rest = self._look_up(query, other, name, question.qtype, max_octets, reply.chain)
+            if not rest.chain:
+                break  # The chain is a loop, or too long.
+            reply.extend(rest)
+        return encode_reply(reply, question.name, max_octets)
+
+    def _look_up(
+        self, query: Query, zone: Zone, name: WireName, qtype: int, max_octets: int, visited: Sequence[WireName] = ()
+    ) -> LookupResult:
+        """Return one zone's part of the answer, with its signatures and proofs if the query asks for them."""
         index, find = zone.index, self._catalog.find
         reply = resolve(
-            index,
-            question.name,
-            question.qtype,
-            lambda *target: find(*target) != index.origin,
-            max_octets,
-            zone.weights,
+            index, name, qtype, lambda *target: find(*target) != index.origin, max_octets, zone.weights, visited
         )
-        if question.qtype == rdtype.ANY and reply.final_rrsets and not transport:
+        if qtype == rdtype.ANY and reply.final_rrsets and not query.transport:
             chosen = min(reply.final_rrsets.values(), key=_any_sort_key)  # One RRset is enough (RFC 8482 section 4.1).
             reply.answer = [rrset for rrset in reply.answer if rrset.rdtype == chosen.rdtype]
-        if self._policy.minimal_responses and question.qtype in SERVICE_TARGET_OFFSETS and not reply.authority:
+        if self._policy.minimal_responses and qtype in SERVICE_TARGET_OFFSETS and not reply.authority:
             reply.additional.clear()
-        if dnssec_ok and (proofs := DnssecProofs.from_index(index)):
+        dnssec_ok = query.edns is not None and query.edns.dnssec_ok
+        if dnssec_ok and reply.chain and (proofs := DnssecProofs.from_index(index)):
             proofs.add_to(reply)
-        return encode_reply(reply, question.name, max_octets)
+        return reply
 
     def _answer_chaos(self, query: Query, question: Question) -> bytes:
         answer = self._policy.chaos.answer(question.name, question.qtype, query.client)

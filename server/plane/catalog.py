@@ -89,7 +89,13 @@ class NativeCatalog(Catalog):
     read_records = staticmethod(read_records)
 
     def __init__(
-        self, payload_bytes: int, threads: int, *, minimal_responses: bool = False, rotate_addresses: bool = False
+        self,
+        payload_bytes: int,
+        threads: int,
+        *,
+        minimal_responses: bool = False,
+        rotate_addresses: bool = False,
+        follow_cnames: bool = False,
     ) -> None:
         self.native = Tables(
             payload_bytes,
@@ -101,6 +107,7 @@ class NativeCatalog(Catalog):
             threads,
             minimal_responses=minimal_responses,
             rotate_addresses=rotate_addresses,
+            follow_cnames=follow_cnames,
         )
         self._complete = False
         self._weights: dict[WireName, tuple[Weights, ZoneWeights]] = {}

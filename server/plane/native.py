@@ -238,6 +238,7 @@ class NativePlane(PythonPlane):
             len(config.listen) * config.udp_sockets,
             minimal_responses=config.minimal_responses,
             rotate_addresses=config.rotate_addresses,
+            follow_cnames=config.follow_cnames,
         )
         self.catalog = self._native_catalog
         self.transfer_encoder = NativeTransferEncoder()

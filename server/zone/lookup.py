@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Final
@@ -41,6 +41,7 @@ class LookupResult:
         glue: Required additional records (RFC 9471).
         additional: Optional additional records.
         chain: The names looked up, starting with the QNAME.
+        next_name: The name in another zone at which the chain continues, if any.
         final_rrsets: The RRsets at the last name in the chain.
         weights: The weighted RRsets of the zone.
         variant_signatures: The RRSIG data of each variant in the answer, by its owner there and its type.
@@ -55,6 +56,7 @@ class LookupResult:
     glue: list[RRset] = field(default_factory=list)
     additional: list[RRset] = field(default_factory=list)
     chain: list[WireName] = field(default_factory=list)
+    next_name: WireName | None = None
     final_rrsets: RRsetsByType = field(default_factory=dict)
     weights: Weights | None = None
     variant_signatures: dict[tuple[WireName, int], tuple[bytes, ...]] = field(default_factory=dict)
@@ -62,6 +64,16 @@ class LookupResult:
     @property
     def is_referral(self) -> bool:
         return bool(self.authority) and not self.denial
+
+    def extend(self, rest: LookupResult) -> None:
+        """Append the result for `next_name`. The end of a chain determines the RCODE (RFC 6604 section 3)."""
+        self.rcode, self.denial, self.next_name = rest.rcode, rest.denial, rest.next_name
+        self.chain += rest.chain
+        self.final_rrsets = rest.final_rrsets
+        # A chain that returns to a zone can meet the same DNAME or wildcard proof again.
+        self.answer += [each for each in rest.answer if each not in self.answer]
+        self.authority = rest.authority + [each for each in self.authority if each not in rest.authority]
+        self.glue, self.additional = rest.glue, rest.additional
 
 
 def resolve(
@@ -71,18 +83,22 @@ def resolve(
     is_in_other_zone: Callable[[WireName, int], bool] | None = None,
     max_octets: int = _MAX_MESSAGE_OCTETS,
     weights: Weights | None = None,
+    visited: Sequence[WireName] = (),
 ) -> LookupResult:
     """Look up a lowercase, in-zone QNAME.
 
     CNAME and DNAME chains are followed until they leave the zone, enter a nested zone (`is_in_other_zone`), loop
-    or reach MAX_CHAIN. Glue lookup stops once the response is certain to exceed `max_octets`.
+    or reach MAX_CHAIN. Glue lookup stops once the response is certain to exceed `max_octets`. `visited` is the part
+    of the chain in other zones, which counts toward loops and the limit.
     """
     result = LookupResult(max_octets, weights=weights)
     name: WireName | None = qname
-    while name is not None and name not in result.chain and len(result.chain) < MAX_CHAIN:
+    remaining = MAX_CHAIN - len(visited)
+    while name is not None and name not in result.chain and name not in visited and len(result.chain) < remaining:
         result.chain.append(name)
         name = _resolve_name(index, name, qtype, result)
         if name and (not is_within(name, index.origin) or (is_in_other_zone and is_in_other_zone(name, qtype))):
+            result.next_name = name
             break
     if result.denial:
         result.authority.append(_negative_soa(index.rrsets_at(index.origin)[rdtype.SOA]))

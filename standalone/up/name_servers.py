@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Container, Mapping, Sequence
 from contextlib import AsyncExitStack, aclosing, suppress
 from dataclasses import replace
 from functools import partial
@@ -47,7 +47,13 @@ class NameServers:
         reload_requested: Set on SIGHUP.
     """
 
-    def __init__(self, data_dir: Path, default: ServerConfig, groups: Mapping[str, tuple[Address, ...]]) -> None:
+    def __init__(
+        self,
+        data_dir: Path,
+        default: ServerConfig,
+        groups: Mapping[str, tuple[Address, ...]],
+        follow_cnames_in: Container[str] = (),
+    ) -> None:
         self.running: dict[str, NameServer] = {}
         self.reload_requested = asyncio.Event()
         self._api: TransportFactory | None = None
@@ -59,7 +65,8 @@ class NameServers:
         self.configs = {DEFAULT_SERVER_GROUP: default}
         for group, listen in groups.items():
             self._caches[group] = data_dir / f"snapshots-{group}"
-            self.configs[group] = _group_config(default, group, listen)
+            follows = default.follow_cnames or group in follow_cnames_in
+            self.configs[group] = replace(_group_config(default, group, listen), follow_cnames=follows)
         self._record = self._caches[DEFAULT_SERVER_GROUP] / "last-served"
 
     @property

@@ -47,6 +47,7 @@ def test_dangling_cname_is_explained_and_the_advice_repairs_it(cli: Cli, served_
         (["x CNAME y.@.", "y CNAME x.@."], "makes a loop"),
         (["x MX 10 y.@.", "y CNAME z.@.", "z A 192.0.2.1"], "which is a CNAME"),
         (["x MX 10 y.@.", "y TXT text"], "has no A or AAAA record"),
+        (["x CNAME y.@.", "y MX 0 ."], "has no A or AAAA record"),
         (["x A 192.0.2.1", "x A --disable"], "is disabled"),
         (["* A 192.0.2.1", "y.x TXT text"], "a closer name exists"),
         (["x NS ns.x.@."], r"no address \(glue\)"),
@@ -75,9 +76,10 @@ def test_working_names_raise_no_alarm(cli: Cli, domain: str) -> None:
         "--weight=192.0.2.1=1",
         "--weight=192.0.2.2=1",
     )
-    for name in ("", "ns1.", "a.b.apps.", "*.apps.", "none.", "a.new.", "mail.", "lb.", "lab.", "w.lab."):
+    for name in ("", "ns1.", "a.b.apps.", "*.apps.", "none.", "a.new.", "lb.", "lab.", "w.lab."):
         trace = json.loads(cli.ok("trace", f"{name}{domain}", "-o", "json"))
         assert trace["status"] == "ok", trace
+    assert json.loads(cli.ok("trace", f"me@mail.{domain}", "-o", "json"))["status"] == "ok"
 
 
 @pytest.mark.slow
@@ -176,3 +178,24 @@ def test_tenant_learns_nothing_of_other_namespaces(
             readable.pop()
         assert "no Zone that you can read" in conclusion(cli, f"www.{served_zone}", code=3)
     cluster_cli.ok("zone", "delete", other, "--with-records", "--yes")
+
+
+@pytest.mark.slow
+def test_cname_into_a_child_zone_does_not_work_behind_a_forwarder(
+    cli: Cli, domain: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cli.ok("zone", "create", domain)
+    cli.ok("zone", "create", f"lab.{domain}")
+    cli.ok("record", "add", f"pi.lab.{domain}", "A", "10.0.0.9")
+    cli.ok("record", "add", f"rpi.{domain}", "CNAME", f"pi.lab.{domain}.")
+    assert "but a forwarder such as dnsmasq or CoreDNS gets only a CNAME" in conclusion(cli, f"rpi.{domain}")
+    query, forwarder = DiagnosticClient.query, "127.0.9.99"
+
+    async def forward(client: DiagnosticClient, server: Address, question: Question, *args: Any, **kwargs: Any) -> Any:
+        if server.host == forwarder and question.name.endswith(domain):
+            server = next(iter(client.own), server)
+        return await query(client, server, question, *args, **kwargs)
+
+    monkeypatch.setattr(DiagnosticClient, "query", forward)
+    assert "--follow-cnames" in conclusion(cli, f"rpi.{domain}", f"--resolver={forwarder}", code=1)
+    assert "get A 10.0.0.9" in conclusion(cli, f"pi.lab.{domain}", f"--resolver={forwarder}")

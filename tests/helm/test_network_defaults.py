@@ -30,12 +30,19 @@ def test_private_networks_are_not_exempt_behind_source_nat(settings: list[str], 
 
 
 @pytest.mark.parametrize(
-    ("value", "flag"), [("minimalResponses", "--minimal-responses"), ("rotateAddresses", "--rotate-addresses")]
+    ("value", "flag"),
+    [
+        ("minimalResponses", "--minimal-responses"),
+        ("rotateAddresses", "--rotate-addresses"),
+        ("followCnames", "--follow-cnames"),
+    ],
 )
 def test_answer_values_set_only_their_own_flag(value: str, flag: str) -> None:
     manifests = render("providers.hosted.enabled=true", f"providers.hosted.server.{value}=true")
 
-    assert {"--minimal-responses", "--rotate-addresses"} & {*container(manifests, "server")["args"]} == {flag}
+    assert {"--minimal-responses", "--rotate-addresses", "--follow-cnames"} & {
+        *container(manifests, "server")["args"]
+    } == {flag}
 
 
 def test_the_grace_period_covers_the_drain_delay() -> None:

@@ -13,7 +13,18 @@ from controllers.apps.source.events import MAX_PROBLEMS, ORDINARY_WAIT_S, REPEAT
 from controllers.runtime.recorder import EVENTS
 from kube.timestamp import format_now
 from tests.simulation.cluster import Features, Object, run_cluster
-from tests.simulation.site import OUTSIDER, PLATFORM, RIVAL, SHOP, Site, create_namespaces
+from tests.simulation.site import (
+    ANCHOR,
+    ANCHOR_ADDRESS,
+    OUTSIDER,
+    PLATFORM,
+    RIVAL,
+    SHOP,
+    Answers,
+    Site,
+    create_namespaces,
+    only,
+)
 
 SETTLE_S = 10.0
 ANNOTATION = "external-dns.alpha.kubernetes.io/"
@@ -189,3 +200,15 @@ def test_each_route_of_a_shared_gateway_gets_only_its_own_state(site: Site) -> N
     assert {each["reason"] for each in events(site, RIVAL)} == {"HostnameRefused"}
     assert not any(SHOP in each["message"] for each in events(site, RIVAL))
     assert events(site, PLATFORM, "edge") == []
+
+
+@pytest.mark.slow
+def test_alias_annotation_replaces_a_cname_without_a_gap(site: Site) -> None:
+    seen: Answers = set()
+    ingress(site, PLATFORM, "www.example.test", target=f"{ANCHOR}.example.test")
+    site.cluster.zone_listeners.append(lambda *_: seen.update(site.public.answers("www")))
+    ingress(site, PLATFORM, "www.example.test", target=f"{ANCHOR}.example.test", alias="true")
+    assert (site.public.answers("www", "CNAME"), site.public.answers("www")) == (only(), only(ANCHOR_ADDRESS))
+    assert states(site) == {"www.example.test": "Live/Programmed"}
+    ingress(site, PLATFORM, "www.example.test", target=f"{ANCHOR}.example.test")
+    assert (site.public.answers("www", "CNAME") != only(), seen) == (True, only(ANCHOR_ADDRESS))

@@ -58,6 +58,7 @@ _FIXES: Final[dict[str, str]] = {
     EndpointReason.CONVERSION_FAILED: "Use targets and annotations that the Zone's provider supports.",
     Reason.RECORD_SET_CONFLICT: "Use another hostname, or have the other records deleted. The Zone's owner can find them.",
     Reason.PROVIDER_CONFLICT: "Use another hostname, or ask the Zone's owner to adopt or delete the existing records.",
+    Reason.PROVIDER_INVALID_REQUEST: "Follow the Programmed condition of the hostname's RecordSets.",
     Reason.HIDDEN_BY_DELEGATION: "Publish the hostname in the delegated zone, or use another one.",
 }
 _NEUTRAL_MESSAGES: Final[dict[str, str]] = {

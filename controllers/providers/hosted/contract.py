@@ -73,13 +73,17 @@ ENDPOINT_ALIAS_TTL_S: Final = 60
 
 
 def convert_endpoint(endpoint: ConversionInput) -> tuple[Fragment, ...] | Unconvertible:
-    """Convert an endpoint to standard records, but use A and AAAA aliases for a hostname at the apex."""
+    """Convert an endpoint to standard records. A hostname target becomes A and AAAA aliases at the apex or on request."""
     fragments = convert_to_standard_records(endpoint, apex_alias=True)
-    if isinstance(fragments, Unconvertible) or endpoint.name != APEX or fragments[0].cname is None:
+    requested = endpoint.options or NO_OPTIONS
+    needs_alias = endpoint.name == APEX or requested.alias
+    if isinstance(fragments, Unconvertible) or not needs_alias or fragments[0].cname is None:
         return fragments
-    ttl_s = (endpoint.options or NO_OPTIONS).ttl or ENDPOINT_ALIAS_TTL_S
+    ttl_s = requested.ttl or ENDPOINT_ALIAS_TTL_S
     options = Options(alias=AliasTarget(dns_name=fragments[0].cname.target)).dump()
-    return tuple(Fragment(type=each, name=APEX, ttl=ttl_s, options=options) for each in (RecordType.A, RecordType.AAAA))
+    return tuple(
+        Fragment(type=each, name=endpoint.name, ttl=ttl_s, options=options) for each in (RecordType.A, RecordType.AAAA)
+    )
 
 
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint, routing_policies=("weighted",))

@@ -17,6 +17,9 @@
 {{- if $server.rotateAddresses }}
 - --rotate-addresses
 {{- end }}
+{{- if $server.followCnames }}
+- --follow-cnames
+{{- end }}
 - --rate-limit={{ $server.rateLimit }}
 - --rate-limit-slip={{ $server.rateLimitSlip }}
 {{- /* Behind source NAT, internet clients have private addresses. A load balancer may translate them even with the policy Local. */}}

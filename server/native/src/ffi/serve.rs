@@ -42,7 +42,7 @@ impl Tables {
     #[new]
     #[pyo3(signature = (
         payload_bytes, meta_types, counted_types, not_authoritative, not_ready, not_implemented, threads,
-        *, minimal_responses = false, rotate_addresses = false
+        *, minimal_responses = false, rotate_addresses = false, follow_cnames = false
     ))]
     #[allow(clippy::too_many_arguments)]
     fn new(
@@ -55,6 +55,7 @@ impl Tables {
         threads: usize,
         minimal_responses: bool,
         rotate_addresses: bool,
+        follow_cnames: bool,
     ) -> PyResult<Self> {
         catch_panic(|| {
             let threads = threads + 1;
@@ -63,6 +64,7 @@ impl Tables {
                 payload: payload_bytes,
                 minimal_responses,
                 rotate_addresses,
+                follow_cnames,
                 meta_types: meta_types.into(),
                 out_of_zone: new_counters(threads, counted_types.len() + 1),
                 qtypes: QtypeIndex::new(&counted_types),

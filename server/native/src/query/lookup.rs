@@ -83,14 +83,22 @@ pub struct Lookup<'a> {
     pub dnssec: bool,
     pub stream: bool,
     pub minimal_responses: bool,
+    /// Whether a chain continues in the other served zones.
+    pub cross_zones: bool,
 }
 
 impl<'a> Lookup<'a> {
     /// Writes the records for a lowercase name and returns the header flags. With TC, they must be discarded.
-    pub fn run(mut self, catalog: &Catalog, qname: &'a [u8]) -> u16 {
+    ///
+    /// Returns `None`, and writes nothing, for a chain that continues in another zone. Python joins those.
+    pub fn run(mut self, catalog: &Catalog, qname: &'a [u8]) -> Option<u16> {
         let (mut aliases, mut last) = (Vec::new(), self.step(qname.into()));
         while let Some(next) = self.alias_target(&last) {
-            let is_local = catalog.find(&next, self.qtype).is_some_and(|served| served.apex == self.zone.apex);
+            let served = catalog.find(&next, self.qtype);
+            let is_local = served.is_some_and(|served| served.apex == self.zone.apex);
+            if self.cross_zones && served.is_some() && !is_local {
+                return None;
+            }
             if !is_local
                 || aliases.len() + 1 == MAX_CHAIN
                 || aliases.iter().chain([&last]).any(|step| step.name == next)
@@ -106,10 +114,10 @@ impl<'a> Lookup<'a> {
             _ => AUTHORITATIVE,
         };
         if self.put_answer(&aliases, &last).and_then(|()| self.put_authority_and_glue(&aliases, &last)).is_none() {
-            return flags | TRUNCATED;
+            return Some(flags | TRUNCATED);
         }
         self.put_optional(&last);
-        flags
+        Some(flags)
     }
 
     fn step(&mut self, name: Cow<'a, [u8]>) -> Step<'a> {

@@ -54,6 +54,7 @@ pub struct Policy {
     pub meta_types: Box<[u16]>,
     pub minimal_responses: bool,
     pub rotate_addresses: bool,
+    pub follow_cnames: bool,
     pub qtypes: QtypeIndex,
     pub not_authoritative: ErrorResponse,
     pub not_ready: ErrorResponse,
@@ -220,8 +221,9 @@ impl Matcher {
         if served.is_none() && qtype == SOA && catalog.forward_soa {
             return None;
         }
-        policy.qtypes.add(&served.map_or(&policy.out_of_zone, |zone| &zone.counters)[self.thread], qtype);
+        let counters = &served.map_or(&policy.out_of_zone, |zone| &zone.counters)[self.thread];
         let Some(zone) = served.and_then(|zone| zone.content.as_deref()) else {
+            policy.qtypes.add(counters, qtype);
             let error =
                 if catalog.complete && served.is_none() { &policy.not_authoritative } else { &policy.not_ready };
             let length = self.put_error(buffer, &query, error, policy);
@@ -231,8 +233,10 @@ impl Matcher {
         writer.begin(name, query.remaining(0).max(0) as usize);
         let (weights, random) = (served.and_then(|zone| zone.weights.as_deref()), &mut self.random);
         let minimal_responses = policy.minimal_responses;
-        let lookup = Lookup { zone, weights, random, writer, qtype, dnssec, stream, minimal_responses };
-        let flags = lookup.run(catalog, name);
+        let cross_zones = policy.follow_cnames && query.recursion_desired;
+        let lookup = Lookup { zone, weights, random, writer, qtype, dnssec, stream, minimal_responses, cross_zones };
+        let flags = lookup.run(catalog, name)?;
+        policy.qtypes.add(counters, qtype); // Python counts the queries that it answers.
         let (body, counts) = if flags & TRUNCATED == 0 { (&*writer.body, writer.counts) } else { Default::default() };
         put_header(buffer, &query, flags, &counts);
         let end = query.end + body.len();

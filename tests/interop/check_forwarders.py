@@ -1,0 +1,171 @@
+"""The documented setups of dnsmasq and CoreDNS, with glibc as the client, in a network namespace of their own."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.interop.check_second_server import DNS_API, TIMEOUT_S, Machine, two_machines
+from tools.conda_tools import PREFIX, download_or_exit
+from tools.polling import poll_until
+from tools.process import ROOT
+
+COREDNS = "coredns==1.8.4"
+HOME_SERVER, INTERNAL_SERVER, ROUTER = "192.0.2.53", "192.0.2.54", "192.0.2.1"
+CLUSTER_SERVER, CLUSTER_DNS, UPSTREAM = "10.96.0.53", "10.96.0.10", "10.96.0.99"
+BALANCER, BALANCER_ADDRESS = "lb.example.org", "10.20.0.7"
+
+
+def documented(page: str, start: str) -> str:
+    """Return the code block of a documentation page that begins with `start`."""
+    blocks: list[str] = re.findall(r"^```\w+\n(.*?)^```", (ROOT / "docs" / page).read_text(), re.DOTALL | re.MULTILINE)
+    (block,) = (each for each in blocks if each.startswith(start))
+    return block
+
+
+@dataclass(frozen=True)
+class Network:
+    """One machine that has all addresses."""
+
+    machine: Machine
+    folder: Path
+
+    def using(self, resolver: str, command: str) -> str:
+        """Return a command that runs with `resolver` in its /etc/resolv.conf."""
+        (file := self.folder / f"resolv-{resolver}").write_text(f"nameserver {resolver}\n")
+        return f"unshare --mount sh -ec {shlex.quote(f'mount --bind {file} /etc/resolv.conf; exec {command}')}"
+
+    def getent(self, resolver: str, name: str) -> list[str]:
+        output = self.machine.run(self.using(resolver, f"getent hosts {name}"), check=False).stdout
+        return [line.split()[0] for line in output.splitlines()]
+
+    def cli(self, command: str) -> str:
+        return self.machine.run(f"{DNS_API} {command}").stdout
+
+    def trace(self, name: str, resolver: str) -> tuple[int, str]:
+        done = self.machine.run(f"{DNS_API} trace {name} --resolver {resolver}", check=False)
+        return done.returncode, done.stdout.splitlines()[-1]
+
+    @contextmanager
+    def up(self, options: str, resolver: str) -> Iterator[None]:
+        def is_ready() -> bool:
+            return self.machine.run(f"{DNS_API} get zones", check=False).returncode == 0
+
+        with self.machine.start(self.using(resolver, f"{DNS_API} up --console off {options}")):
+            poll_until(is_ready, "dns-api", TIMEOUT_S)
+            yield
+
+    @contextmanager
+    def serve(self, command: str, address: str) -> Iterator[None]:
+        with self.machine.start(command):
+            poll_until(lambda: f"{address}:53 " in self.machine.run("ss -uln").stdout, command, TIMEOUT_S)
+            yield
+
+    def dnsmasq(self, address: str, settings: str) -> AbstractContextManager[None]:
+        (file := self.folder / f"dnsmasq-{address}").write_text(settings)
+        isolated = f"--no-daemon --no-resolv --no-hosts --bind-interfaces --listen-address={address}"
+        return self.serve(f"dnsmasq {isolated} --conf-file={file}", address)
+
+    def coredns(self, block: str) -> AbstractContextManager[None]:
+        prefix = PREFIX / "coredns"
+        download_or_exit([COREDNS], prefix, "This test needs CoreDNS.")
+        blocks = f"{block}.:53 {{\n    forward . {UPSTREAM}\n}}\n"
+        (file := self.folder / "Corefile").write_text(blocks.replace("{\n", f"{{\n    bind {CLUSTER_DNS}\n"))
+        return self.serve(f"{prefix}/bin/coredns -conf {file}", CLUSTER_DNS)
+
+
+@pytest.fixture
+def network(tmp_path: Path) -> Iterator[Network]:
+    with two_machines(tmp_path) as (machine, _):
+        for address in (HOME_SERVER, INTERNAL_SERVER, ROUTER, CLUSTER_SERVER, CLUSTER_DNS, UPSTREAM):
+            machine.run(f"ip address add {address}/32 dev lo")
+        yield Network(machine, tmp_path)
+
+
+def test_home_lab_resolves_a_cname_into_a_child_zone_through_dnsmasq(network: Network) -> None:
+    recipe = documented("tutorials/home-lab.md", "server=/home.example/")
+    name, listen = "rpi.home.example", f"--dns {HOME_SERVER}:53"
+    with network.up(listen, ROUTER), network.dnsmasq(ROUTER, recipe):
+        network.cli(f"zone create home.example --name-server ns1.home.example={HOME_SERVER}")
+        network.cli("zone create lab.home.example --name-server ns1.home.example")
+        network.cli("record add pi.lab.home.example A 10.0.0.9")
+        network.cli(f"record add {name} CNAME pi.lab.home.example.")
+        assert network.getent(ROUTER, name) == []
+        code, conclusion = network.trace(name, ROUTER)
+        assert (code, "does not follow CNAMEs" in conclusion, "--follow-cnames" in conclusion) == (1, True, True)
+
+    # The option is as the tutorial's configuration file has it.
+    (file := network.folder / "config.toml").write_text(documented("tutorials/home-lab.md", "follow-cnames"))
+    with network.up(f"{listen} --config {file}", ROUTER), network.dnsmasq(ROUTER, recipe):
+        poll_until(lambda: network.machine.dig(HOME_SERVER, "pi.lab.home.example") != [], "the zones", TIMEOUT_S)
+        assert network.getent(ROUTER, name) == ["10.0.0.9"]
+        poll_until(lambda: network.trace(name, ROUTER)[0] == 0, "a good trace", TIMEOUT_S)
+
+
+def test_only_the_chosen_group_follows_cnames_and_only_in_its_own_zones(network: Network) -> None:
+    options = f"--dns {HOME_SERVER}:53 --server-group internal={INTERNAL_SERVER}:53 --follow-cnames-in internal"
+    with network.up(options, ROUTER):
+        for zone, group in (("in1", "internal"), ("in2", "internal"), ("out1", ""), ("out2", "")):
+            network.cli(
+                f"zone create {zone}.example --name-server ns.example.net {group and f'--server-group {group}'}"
+            )
+            network.cli(f"record add host.{zone}.example A 10.0.0.9")
+        for name, target in (("a.in1", "in2"), ("b.in1", "out2"), ("a.out1", "out2")):
+            network.cli(f"record add {name}.example CNAME host.{target}.example.")
+        assert network.machine.dig(INTERNAL_SERVER, "a.in1.example") == ["10.0.0.9", "host.in2.example."]
+        assert network.machine.dig(INTERNAL_SERVER, "b.in1.example") == ["host.out2.example."]
+        assert network.machine.dig(HOME_SERVER, "a.out1.example") == ["host.out2.example."]
+
+
+def test_pods_resolve_child_zones_and_load_balancers_through_coredns(network: Network) -> None:
+    block = documented("guides/cluster-dns.md", "apps.example.com:53")
+    annotations = yaml.safe_load(documented("guides/cluster-dns.md", "metadata:"))["metadata"]["annotations"]
+
+    def apply_ingress(extra: dict[str, str]) -> None:
+        metadata = {"name": "web", "annotations": {"external-dns.kubernetes.io/target": BALANCER, **extra}}
+        spec = {"rules": [{"host": "lb.apps.example.com"}]}
+        ingress = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+        network.machine.run(f"echo {shlex.quote(json.dumps(ingress))} | {DNS_API} apply -f -")
+
+    with (
+        network.dnsmasq(UPSTREAM, f"local=/example.org/\nhost-record={BALANCER},{BALANCER_ADDRESS}\n"),
+        network.up(f"--dns {CLUSTER_SERVER}:53 --follow-cnames", CLUSTER_DNS),
+    ):
+        with network.coredns(block):
+            for zone in ("apps.example.com", "team.apps.example.com"):
+                network.cli(f"zone create {zone} --name-server ns.example.net")
+            network.cli("record add db.team.apps.example.com A 10.0.0.9")
+            network.cli("record add db.apps.example.com CNAME db.team.apps.example.com.")
+            assert network.getent(CLUSTER_DNS, "db.apps.example.com") == ["10.0.0.9"]
+
+            network.cli(f"record add own.apps.example.com CNAME {BALANCER}.")
+            apply_ingress({})
+            poll_until(lambda: network.machine.dig(CLUSTER_SERVER, "lb.apps.example.com") != [], "the CNAME", TIMEOUT_S)
+            network.cli("wait recordsets --for=condition=Programmed")
+            assert network.getent(CLUSTER_DNS, BALANCER) == [BALANCER_ADDRESS]
+            assert network.getent(CLUSTER_DNS, "lb.apps.example.com") == []
+            code, conclusion = network.trace("lb.apps.example.com", CLUSTER_DNS)
+            assert (code, all(each in conclusion for each in annotations)) == (1, True), conclusion
+
+            # Take the advice for both names.
+            _, conclusion = network.trace("own.apps.example.com", CLUSTER_DNS)
+            network.cli(re.findall(r"`dns-api ([^`]+)`", conclusion)[0])
+            apply_ingress(annotations)
+            poll_until(
+                lambda: network.machine.dig(CLUSTER_SERVER, "lb.apps.example.com") == [BALANCER_ADDRESS],
+                "the alias",
+                TIMEOUT_S,
+            )
+
+        with network.coredns(block):  # With an empty cache.
+            for name in ("lb.apps.example.com", "own.apps.example.com"):
+                assert network.getent(CLUSTER_DNS, name) == [BALANCER_ADDRESS]
+            poll_until(lambda: network.trace("lb.apps.example.com", CLUSTER_DNS)[0] == 0, "a good trace", TIMEOUT_S)
