@@ -8,6 +8,7 @@ from controllers.api.endpoint_group import ENDPOINT_RECORD_SETS, MANAGED_BY_LABE
 from controllers.api.group import RECORD_SETS, SERVICES
 from controllers.apps.source.annotations import HOSTNAMES_ANNOTATION
 from controllers.apps.source.writer import endpoint_key
+from kube.errors import Invalid
 from kube.objects import ObjectKey
 from tests.controllers.apps.conftest import NAMESPACE, Harness, WriteBlocker
 from tools.control_plane import binary_dir
@@ -188,3 +189,30 @@ async def test_reverted_type_change_does_not_wait_for_the_terminating_record_set
     await wait_until(is_terminating)
     await harness.set_load_balancer("shop", "192.0.2.2")
     await harness.until_records(old, ("shop", "A", "192.0.2.2"))
+
+
+@pytest.mark.slow
+async def test_endpoint_without_hostnames_says_why_nothing_is_published(harness: Harness) -> None:
+    """kube-apiserver must accept the empty lists too, in a create, an apply and a merge patch."""
+
+    async def until_reported(*expected: tuple[str, str]) -> None:
+        async def matches() -> bool:
+            statuses = (each.get("status", {}) for each in (await harness.endpoints()).values())
+            entries = [entry for status in statuses for entry in status.get("hostnames", ())]
+            return [(each["hostname"], each["conditions"][0]["reason"]) for each in entries] == list(expected)
+
+        await wait_until(matches)
+
+    await harness.zone("zone", "example.test")
+    await harness.service("shop", "a.example.test")
+    await until_reported(("a.example.test", "NoTargets"))
+    await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: "b.example.test"})
+    await until_reported(("b.example.test", "NoTargets"))
+    await harness.set_load_balancer("shop", "192.0.2.1")
+    await until_reported(("b.example.test", "Resolved"))
+    for invalid in ("c..example.test", "d..example.test"):
+        await harness.annotate(SERVICES, "shop", {HOSTNAMES_ANNOTATION: invalid})
+        await until_reported((invalid, "InvalidHostname"))
+    await harness.until_records()
+    with pytest.raises(Invalid, match="1 or more hostnames"):
+        await harness.endpoint("own", [])
