@@ -73,7 +73,7 @@ class Claim:
         """The hostnames that it shares with other record sets."""
         if self.name.startswith(CHALLENGE):
             hostname = self.name.removeprefix(CHALLENGE)
-            return set() if self.author == ACME else {hostname, f"*.{hostname}"}
+            return set() if self.author in (ACME, OWNER) else {hostname, f"*.{hostname}"}
         if self.type == "HTTPS":
             return {re.sub(r"^_\d+\._https\.", "", self.name)}
         return {self.name} if self.type in ("A", "AAAA", "CNAME") else set()
