@@ -9,11 +9,13 @@ from typing import Final
 
 from controllers.api.group import CONFIRM_CHANGE, KEEP_RECORDS, PROVIDERS, RECORD_SETS, ZONES
 from controllers.api.provider import parse_provider
+from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.api.update_key import UPDATE_KEYS
 from controllers.api.zone_class import ZoneClass
 from kube.client import Client
 from kube.errors import Conflict, Forbidden, NotFound, ResourceNotServed
 from kube.objects import ObjectKey
+from kube.text import format_list, pluralize
 from operations.api.conditions import DeletionGoal, find_condition
 from operations.api.identity import has_role
 from operations.backup import dnssec_status
@@ -41,6 +43,11 @@ from operations.zone.undelete import annotate_zone
 from operations.zone.views import list_other_views
 
 RELEASE_TIMEOUT_S: Final = 120.0
+MAX_LISTED_WITHDRAWALS: Final = 5
+_REMOVE_WITHDRAWALS: Final = (
+    "archive the ready ones with `dns-api withdrawal archive -A >> withdrawals.yaml`, "
+    "and delete any that you no longer need with `dns-api delete recordwithdrawal NAME -n NAMESPACE`"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +64,13 @@ class Deletion:
     """The namespaces that get no copy for `zone undelete`, usually because the user cannot store one."""
     is_saved_by_server: bool = False
     """Whether `dns-api up` stores the copy, because the user has a role and thus no access to Secrets."""
+    withdrawals: Sequence[ObjectKey] = ()
+    """The RecordWithdrawals that the Zone waits for. They are evidence, so only their owners delete them."""
+
+    @property
+    def withdrawal_note(self) -> str:
+        names = format_list(self.withdrawals, MAX_LISTED_WITHDRAWALS)
+        return f"the Zone cannot go while it has {pluralize(len(self.withdrawals), 'RecordWithdrawal')} ({names})"
 
     @property
     def undo_note(self) -> str:
@@ -162,7 +176,20 @@ async def plan_deletion(
         effect += " The record sets stay saved, and are served again if you create the zone again."
     is_saved_by_server = bool(unsaved) and await has_role(client)
     deletion = Deletion(zone, records, warnings, bool(views), keep_records, effect, unsaved, is_saved_by_server)
+    deletion = replace(deletion, withdrawals=await _list_withdrawals(client, zone))
+    if deletion.withdrawals:
+        warnings.append(f"{deletion.withdrawal_note}; {_REMOVE_WITHDRAWALS}")
     return replace(deletion, warnings=[*warnings, *_find_delegation_warnings(deletion)])
+
+
+async def _list_withdrawals(client: Client, zone: Manifest) -> list[ObjectKey]:
+    """Return a Zone's accepted RecordWithdrawals that the user can read. Anyone can create one that is not accepted."""
+    listed: list[Manifest] = []
+    with suppress(Forbidden, ResourceNotServed):
+        listed = await Reader(client, zone["metadata"]["namespace"]).list_visible(RECORD_WITHDRAWALS)
+    own = (each for each in listed if zone_ref_key(each) == ObjectKey.parse(zone))
+    accepted = (each for each in own if (find_condition(each, "Accepted") or {}).get("status") == "True")
+    return sorted(map(ObjectKey.parse, accepted))
 
 
 def _find_delegation_warnings(deletion: Deletion) -> Iterator[str]:
@@ -213,6 +240,9 @@ async def check_deletion(client: Client, deletion: Deletion, *, force: bool) -> 
     zone, records = deletion.zone, deletion.own_records
     for label, owner in deletion.owners:
         owner.require_editable(label, force)
+    # A release waits for the Zone before it deletes the RecordSets, so it could only time out.
+    if deletion.keeps_records and deletion.withdrawals and not force:
+        raise CommandError(deletion.withdrawal_note, _REMOVE_WITHDRAWALS)
     await client.delete(ZONES, **ObjectKey.parse(zone)._asdict(), dry_run=True)
     for each in {each.key.namespace: each for each in records}.values():
         await client.delete(RECORD_SETS, **each.key._asdict(), dry_run=True)

@@ -102,6 +102,23 @@ async def test_records_are_deleted_after_confirmation(api: FakeApi, run: Run) ->
     assert requests(api) == ["DELETE zones/z", "PATCH zones/z", "DELETE recordsets/www"]
 
 
+async def test_release_does_not_start_while_the_zone_has_withdrawals(api: FakeApi, run: Run) -> None:
+    spec = {"zoneRef": {"namespace": "own", "name": "z"}}
+    store(
+        api,
+        zone(),
+        build("RecordWithdrawal", "shop/old-web", spec),
+        build("RecordWithdrawal", "guest/denied", spec, state=status("Accepted")),
+        build("RecordWithdrawal", "unrelated", {"zoneRef": {"name": "y"}}),
+    )
+    output = await run("zone delete z --keep-records --yes", 1)
+    assert "1 RecordWithdrawal (shop/old-web)" in output
+    assert "withdrawal archive" in output
+    assert requests(api) == []
+    assert "shop/old-web" in await run("zone delete z --dry-run")
+    assert "shop/old-web" in await run("zone delete z --keep-records --force --dry-run")
+
+
 async def test_nothing_is_deleted_if_a_tool_manages_a_record(api: FakeApi, run: Run) -> None:
     store(api, zone(), record_set("www", meta=GITOPS))
     assert "managed by Flux" in await run("zone delete z --yes", 1)
