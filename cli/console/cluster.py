@@ -115,10 +115,15 @@ class Cluster(Reader):
             return any(zone_ref_key(each) == ObjectKey.parse(zone) for each in listed)
         return False
 
-    async def hostname_problems(self, domain: str | None = None) -> list[Problem]:
-        """Return the problems of requested hostnames, optionally only those at or below a domain."""
+    async def hostname_problems(self, shown: Iterable[Problem], domain: str | None = None) -> list[Problem]:
+        """Return the problems of requested hostnames, optionally only those at or below a domain.
+
+        Those in `shown` are not repeated. A RecordSet's own problem has the details that a hostname's state leaves out.
+        """
+        known = {(each.subject.partition(" ")[0], each.reason) for each in shown}
         requested = (each for endpoint in await list_endpoints(self) for each in requested_hostnames(endpoint))
         found = [each for each in requested if each.needs_action or each.reason == EndpointReason.NO_TARGETS]
+        found = [each for each in found if (each.hostname, each.reason) not in known]
         found.sort(key=lambda each: (each.state == HostnameState.WAITING, each.hostname))
         return [_explain_hostname(each) for each in found if domain is None or is_at_or_below(each.hostname, domain)]
 

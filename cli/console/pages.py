@@ -67,7 +67,7 @@ async def zones(request: Request) -> Page | Redirect:
     rows = [(zone, len(own := members[ObjectKey.parse(zone)]), find_problems(zone, own)) for zone in found]
     rows.sort(key=lambda row: (not row[2], row[0]["spec"]["domainName"]))
     page, problems = paginate(request, rows), [each for row in rows for each in row[2]]
-    problems += await cluster.hostname_problems()
+    problems += await cluster.hostname_problems(problems)
     return Page("zones", 422 if errors else 200, page=page, problems=problems, errors=errors, is_limited=is_limited)
 
 
@@ -86,7 +86,8 @@ async def records(request: Request) -> Page:
         "apex": search_records(fixed, query, kind) if page["number"] == 1 else [],
         "delegation": build_delegation(zone, fixed, found),
     }
-    problems = find_problems(zone, found) + await request.cluster.hostname_problems(zone["spec"]["domainName"])
+    problems = find_problems(zone, found)
+    problems += await request.cluster.hostname_problems(problems, zone["spec"]["domainName"])
     return Page("records", zone=zone, page=page, problems=problems, **shown)
 
 

@@ -9,14 +9,14 @@ import re
 import socket
 import zipfile
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import dns.query
 import dns.tsig
 import dns.update
 import pytest
 
-from cli.console.cluster import find_problems
+from cli.console.cluster import Cluster, Problem, find_problems
 from operations.record.changes import Change
 from operations.record.retention import find_retention_warnings
 from operations.record.store import Record
@@ -274,3 +274,14 @@ async def test_finding_is_listed_dismissed_and_restored(url: str, cli: Cli, serv
         assert command in (await session.send("/audit?dismissed"))[1]
         assert command in (await session.send("/audit", form | {"restore": ""}))[1]
         assert (await session.send("/audit", form | {"name": "../zones"}))[0] == 422
+
+
+async def test_hostname_is_not_reported_again_with_the_problem_of_its_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    reasons = {"a.z.test": "ProviderConflict", "b.z.test": "ProviderConflict", "c.z.test": "NotAllowedByZone"}
+    states = [{"hostname": name, "publication": {"state": "Refused", "reason": each}} for name, each in reasons.items()]
+    endpoint = {"metadata": {"namespace": "shop", "name": "web"}, "status": {"hostnames": states}}
+    cluster = Cluster(Mock(), "shop", "dns-api-system")
+    monkeypatch.setattr(cluster, "list_objects", AsyncMock(return_value=[endpoint]))
+    records = [Record(record_set(name), Fqdn("z.test")) for name in "ac"]
+    shown = [Problem(str(each), "ProviderConflict", "", "", "") for each in records]
+    assert [each.subject for each in await cluster.hostname_problems(shown)] == ["b.z.test", "c.z.test"]
