@@ -452,6 +452,7 @@ def _set_all_namespaces(names: Sequence[str], flags: WriteFlags, *, allowed: boo
             changing.append(zone)
             if allowed:
                 flags.report(f"Every namespace will be able to publish A, AAAA and CNAME records below {domain}.")
+                flags.report("The apex, wildcards and names with an underscore need a grant of their own.")
             else:
                 flags.report(f"The records of namespaces without another grant will stay in {domain}, but be frozen.")
         flags.print_manifests(results)

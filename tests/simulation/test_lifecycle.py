@@ -156,7 +156,7 @@ def test_one_setting_lets_every_namespace_publish() -> None:
             return list((cluster.get(view.zone()) or {})["spec"]["allowedRecordSets"])
 
         before = grants()
-        cluster.cli.ok(*command, "--allow-all-namespaces", "--dry-run")
+        assert "wildcards" in cluster.cli.ok(*command, "--allow-all-namespaces", "--dry-run")
         assert grants() == before
         cluster.cli.ok(*command, "--allow-all-namespaces")
         assert "unchanged" in cluster.cli.ok(*command, "--allow-all-namespaces")
