@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from controllers.apps.endpoint import controller as endpoint
@@ -18,9 +18,15 @@ from controllers.apps.source.gateway import GATEWAY_SOURCES
 from controllers.apps.source.gateway_plan import ACCEPTANCE_GRACE_S
 from controllers.apps.source.ingress import INGRESS_SOURCE
 from controllers.apps.source.service import SERVICE_SOURCES
-from controllers.apps.source.writer import NO_TARGETS_GRACE_S
+from controllers.apps.source.writer import NO_TARGETS_GRACE_S, manager_label
 
-SOURCES: Final = (*SERVICE_SOURCES, INGRESS_SOURCE, *GATEWAY_SOURCES, DNS_ENDPOINT_SOURCE)
+_SOURCES_BY_KIND: Final = {
+    "Service": SERVICE_SOURCES,
+    "Ingress": (INGRESS_SOURCE,),
+    "Gateway": GATEWAY_SOURCES,
+    "DNSEndpoint": (DNS_ENDPOINT_SOURCE,),
+}
+SOURCES: Final = tuple(source for sources in _SOURCES_BY_KIND.values() for source in sources)
 DEFAULT_SOURCES: Final = frozenset(source.name for source in SOURCES if source.enabled)
 
 
@@ -45,6 +51,7 @@ class AppsConfig:
 
 def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp]:
     """Create the endpoint, include and reverse apps, and the enabled sources. Call this before starting any informer."""
+    context = replace(context, disabled_managers=_disabled_managers(config.sources))
     delay = DeletionDelay(config.deletion_delay_s)
     app, informers = endpoint.attach(
         context, delay, namespace=config.record_set_namespace, timeout_s=config.conversion_timeout_s
@@ -64,3 +71,9 @@ def attach_apps(config: AppsConfig, context: AppContext) -> Iterator[AttachedApp
     )
     for attach in dict.fromkeys(source.attach for source in SOURCES if source.name in config.sources):
         yield attach(source_context)
+
+
+def _disabled_managers(enabled: frozenset[str]) -> frozenset[str]:
+    """Return the managed-by labels of the kinds that have no enabled source, and thus no controller."""
+    kinds = (kind for kind, sources in _SOURCES_BY_KIND.items() if enabled.isdisjoint(each.name for each in sources))
+    return frozenset(map(manager_label, kinds))

@@ -162,6 +162,27 @@ def test_mistake_freezes_a_published_hostname_and_refuses_a_new_one(
 
 
 @pytest.mark.slow
+def test_hostname_is_frozen_while_its_source_is_disabled(site: Site) -> None:
+    def restart(*sources: str) -> None:
+        site.cluster.remove_managers()
+        site.cluster.features = Features(sources=frozenset(sources))
+        site.cluster.restore_managers()
+        site.cluster.world.sleep(3 * SETTLE_S)
+
+    ingress(site, SHOP, "www.example.test", "www.other.test")
+    restart("service")
+    ingress(site, SHOP, "www.example.test", "www.other.test", address="192.0.2.10")
+    assert (states(site), site.public.answers("www")) == (
+        {"www.example.test": "Frozen/SourceDisabled"},
+        only("192.0.2.9"),
+    )
+    assert [each["result"] for each in findings(site)] == ["failed"]
+
+    restart("ingress")
+    assert (states(site), site.public.answers("www")) == ({"www.example.test": "Live/Programmed"}, only("192.0.2.10"))
+
+
+@pytest.mark.slow
 def test_many_refused_hostnames_cause_few_events_and_findings(site: Site) -> None:
     hosts = [f"h{number}.example.test" for number in range(200)]
     ingress(site, OUTSIDER, *hosts)

@@ -113,6 +113,19 @@ def skipped_state(skipped: SkippedHostname) -> Publication:
     return explain(state, skipped.reason, skipped.message)
 
 
+def without_source(state: Publication | None) -> Publication | None:
+    """Return the state of a hostname whose source is disabled, so that nothing updates its EndpointRecordSet."""
+    if state is None:
+        return None
+    is_published = state.state in (HostnameState.LIVE, HostnameState.FROZEN)
+    return Publication(
+        state=HostnameState.FROZEN if is_published else HostnameState.REFUSED,
+        reason=EndpointReason.SOURCE_DISABLED,
+        message="The source for this kind of object is disabled, so changes to the object are not published.",
+        fix="Ask the operator to enable that source. To delete the records instead, delete the EndpointRecordSet.",
+    )
+
+
 def is_outside_zones(skipped: SkippedHostname, inputs: EndpointInputs) -> bool:
     """Return whether a hostname is some other DNS service's business. Nobody can publish an invalid one."""
     if skipped.reason is EndpointReason.INVALID_HOSTNAME:

@@ -35,6 +35,7 @@ from controllers.api.endpoint import (
     PlacementReason,
     TargetType,
 )
+from controllers.api.endpoint_group import MANAGED_BY_LABEL
 from controllers.api.meta import FullRef
 from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
@@ -50,7 +51,13 @@ from controllers.apps.endpoint.plan import (
     report_unused_targets,
 )
 from controllers.apps.endpoint.selection import Verdict
-from controllers.apps.endpoint.state import is_outside_zones, planned_state, skipped_state, with_start_time
+from controllers.apps.endpoint.state import (
+    is_outside_zones,
+    planned_state,
+    skipped_state,
+    with_start_time,
+    without_source,
+)
 from controllers.apps.shared.hostnames import SkippedHostname, read_skipped_hostnames
 from kube.text import format_list
 
@@ -73,6 +80,7 @@ def build_status(
     before = {each.hostname: each for each in endpoint.status.hostnames}
     generation = endpoint.meta.generation
     skipped = {each.hostname: each for each in read_skipped_hostnames(endpoint)}
+    is_source_disabled = endpoint.meta.labels.get(MANAGED_BY_LABEL) in inputs.context.disabled_managers
     found = []
     for hostname in (*sorted(plans), *(each for each in skipped if each not in plans)):
         old = before.get(hostname)
@@ -82,6 +90,8 @@ def build_status(
         else:
             entry = _skipped_status(skipped[hostname], old, generation, now)
             state = None if is_outside_zones(skipped[hostname], inputs) else skipped_state(skipped[hostname])
+        if is_source_disabled:
+            state = without_source(state)
         publication = with_start_time(state, old.publication if old else None, now)
         found.append(entry.model_copy(update={"publication": publication}))
     conditions = merge_conditions(endpoint.status.conditions, [_summary_condition(plans, skipped, generation)], now)

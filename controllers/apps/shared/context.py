@@ -39,6 +39,7 @@ class AppContext:
     its domain. `record_sets_of` returns a Zone's RecordSets, and `units_of` its ZoneUnits.
     `scheduler` shares the CPU between the namespaces whose objects the apps plan.
     `local_conversions` are those of the built-in providers that run without their conversion API.
+    `disabled_managers` holds the managed-by labels of the EndpointRecordSets that no enabled source updates.
     """
 
     client: Client
@@ -59,6 +60,7 @@ class AppContext:
     clock: Callable[[], float] = system.monotonic
     scheduler: FairScheduler = field(default_factory=FairScheduler)
     local_conversions: Sequence[EndpointConversion] = ()
+    disabled_managers: frozenset[str] = frozenset()
 
     def is_published(self, record_set: RecordSet) -> bool:
         """Return whether a RecordSet has records in its ZoneUnit. This scans the zone, so test other things first."""

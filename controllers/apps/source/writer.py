@@ -58,6 +58,11 @@ def find_owner(ref: ResourceRef, endpoint: ObjectMeta) -> ObjectKey | None:
     return next((each for each in owners if _is_owned(ref, each, endpoint)), None)
 
 
+def manager_label(kind: str) -> str:
+    """Return the managed-by label of the EndpointRecordSets that are generated for objects of a kind."""
+    return f"dns-api-{kind.lower()}"
+
+
 def _owner_annotation(ref: ResourceRef) -> str:
     """Return the annotation for the owner's namespace/name, which may be too long for a label value."""
     return f"{ref.kind}.{ENDPOINT_GROUP}/{ref.kind}".lower()
@@ -66,7 +71,7 @@ def _owner_annotation(ref: ResourceRef) -> str:
 def _owner_labels(ref: ResourceRef, owner: ObjectKey) -> dict[str, str]:
     prefix, name = _owner_annotation(ref), owner.name
     return {
-        MANAGED_BY_LABEL: f"dns-api-{ref.kind.lower()}",
+        MANAGED_BY_LABEL: manager_label(ref.kind),
         f"{prefix}-namespace": owner.namespace,
         f"{prefix}-name": name if len(name) <= MAX_LABEL_CHARS else hashed_name(name, (name,)),
     }
