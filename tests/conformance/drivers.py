@@ -198,8 +198,9 @@ class Route53Driver(CloudDriver):
         return {"enabled": True}
 
     def set_addresses(self, domain: str, name: str, *addresses: str) -> None:
-        values = addresses or [text for _, text in self.lookup(domain, name, "A")]
-        record_set = route53.api_record_set(name, "A", *values, ttl=TTL)
+        # A deletion must state the record set exactly.
+        records = [(TTL, each) for each in addresses] or sorted(self.lookup(domain, name, "A"))
+        record_set = route53.api_record_set(name, "A", *(text for _, text in records), ttl=records[0][0])
         with self._aws.lock:
             self._zone(domain).apply([("UPSERT" if addresses else "DELETE", record_set)])
 

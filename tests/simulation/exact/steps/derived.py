@@ -45,7 +45,8 @@ def _toggle(run: Run, dice: Dice, zone: Zone, key: Key, spec: Spec) -> None:
     if claim is None:
         run.create(zone, OWNER, key, spec)
     elif dice.chance("edit", 0.3):
-        run.write(zone, claim, spec)
+        # The choice for PTR records takes effect before the addresses do, so changing both shows a mixture.
+        run.write(zone, claim, replace(spec, pointer=claim.spec.pointer))
     else:
         run.delete(zone, claim)
 
