@@ -24,7 +24,7 @@ from operations.record.changes import wait_for
 from operations.record.store import summarize_status
 from operations.zone.builder import DEDICATED_ANNOTATION
 from operations.zone.manifests import Manifest, class_key
-from operations.zone.tracking import derive_owner_id, track_ownership
+from operations.zone.tracking import choose_owner_id, track_ownership
 from operations.zone.tsig import (
     PrimaryKey,
     build_generated,
@@ -75,8 +75,7 @@ async def build_connected_class(client: Client, key: ObjectKey, domain: str, con
         "parameters": {
             # The servers in the NS records of a private zone often cannot be resolved or reached from here.
             "nameServers": [connection.address],
-            # The key is how the server tells its writers apart, and a rebuilt installation connects with the same one.
-            "ownership": track_ownership(derive_owner_id(connection.key.name.removesuffix("."))),
+            "ownership": track_ownership(await choose_owner_id(client, key.namespace)),
         },
         "deletionProtection": True,
     }

@@ -105,3 +105,16 @@ def test_zone_that_is_connected_again_gets_its_records_back(site: Site) -> None:
     cli.ok("zone", "set", DOMAIN, "--owner-id", "off", "--yes")
     assert "ownership" not in cli.object("zoneclass", DOMAIN)["spec"]["parameters"]
     assert "'a,b' is not valid" in cli.fails("zone", "set", DOMAIN, "--owner-id", "a,b", "--yes")
+
+
+def test_installations_that_share_a_key_keep_their_own_records(site: Site, products: Products, tmp_path: Path) -> None:
+    name = f"www.{DOMAIN}"
+    site.cli.ok(*site.connect(DOMAIN))
+    site.cli.ok("record", "add", name, "A", "192.0.2.1")
+
+    with products.run("--rfc2136") as up:
+        other = Cli({"KUBECONFIG": str(up.kubeconfig), "HOME": str(tmp_path)})
+        other.ok(*site.connect(DOMAIN))
+        other.run("record", "add", name, "A", "192.0.2.2")
+        other.ok("zone", "delete", DOMAIN, "--yes")
+    assert [each[3] for each in site.primary.records(DOMAIN) if each[0] == name] == ["192.0.2.1"]
