@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Final
 
 import dns.rdatatype
@@ -29,7 +30,7 @@ from operations.zone.manifests import Manifest
 from operations.zone.views import server_group_of
 from operations.zone_servers import ServerFinder, is_example_name
 from zonemodel.audit import is_validation_name
-from zonemodel.name import ancestors
+from zonemodel.name import ancestors, is_at_or_below
 
 MAX_REDIRECTIONS: Final = 11
 """The default limit of Unbound and BIND."""
@@ -515,13 +516,21 @@ def _stops_early(answer: Answer, start: Lookup) -> bool:
     return answer.outcome is AnswerKind.ALIAS and not answer.values and answer.chain[0] == start.target
 
 
+def _is_followed(source: ZoneRecords | None, target: ZoneRecords | None, group: str) -> bool:
+    """Return whether a server of `group` that follows CNAMEs continues from one zone in the other."""
+    if source is None or target is None or not is_hosted(target.zone) or server_group_of(target.zone) != group:
+        return False
+    is_subdomain = is_at_or_below(target.zone["spec"]["domainName"], source.zone["spec"]["domainName"])
+    return is_subdomain or target.key.namespace == source.key.namespace
+
+
 def _advise_forwarder(chain: Sequence[Lookup]) -> str:
     """Say how to get the end of a chain into the answer that a forwarder receives."""
     first, zones = chain[0], [each.zone for each in chain]
     if first.zone is None or not is_hosted(first.zone.zone):
         return "use a recursive resolver for this zone, or replace the CNAME with addresses"
     group = server_group_of(first.zone.zone)
-    if all(each is not None and is_hosted(each.zone) and server_group_of(each.zone) == group for each in zones):
+    if all(_is_followed(source, target, group) for source, target in pairwise(zones)):
         return "start the zone's name servers with --follow-cnames (in the chart, followCnames: true)"
     record = first.find("CNAME")
     if record is None or not set(chain[-1].data) & set(ADDRESSES):

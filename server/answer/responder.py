@@ -164,9 +164,10 @@ class Responder:
         crosses_zones = self._policy.follow_cnames and _recursion_desired(query.packet)
         while crosses_zones and (name := reply.next_name) is not None:
             apex = self._catalog.find(name, question.qtype)
-            if apex is None or (other := self._catalog.zones.get(apex)) is None:
+            if apex is None or apex not in self._catalog.zones or not self._catalog.may_follow(zone.index.origin, apex):
                 break
-            rest = self._look_up(query, other, name, question.qtype, max_octets, reply.chain)
+            zone = self._catalog.zones[apex]
+            rest = self._look_up(query, zone, name, question.qtype, max_octets, reply.chain)
             if not rest.chain:
                 break  # The chain is a loop, or too long.
             reply.extend(rest)

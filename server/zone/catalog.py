@@ -13,7 +13,7 @@ from server.zone.index import parent
 from server.zone.version import Zone
 from zonemodel import rdtype
 from zonemodel.hosted_zone import Transfer
-from zonemodel.name import WireName
+from zonemodel.name import WireName, is_within
 from zonemodel.rdtype import OTHER_QTYPE_INDEX, QTYPE_INDEX, new_qtype_counts
 from zonemodel.rrset import RRset
 
@@ -28,6 +28,7 @@ class Catalog:
         apexes: The apexes of `zones` and of the unavailable zones.
         query_counts: Query counts for each apex, indexed by `rdtype.QTYPE_INDEX`.
         transfers: Transfer settings provided by each zone's source.
+        namespaces: The namespace of each zone that comes from a HostedZone. The others are the operator's.
         change_handlers: Callbacks that run after a change takes effect.
         complete: Whether the initial sync is done. Until then, unknown zones get SERVFAIL instead of REFUSED.
         out_of_zone_counts: Query counts for names outside all zones, and for removed zones.
@@ -38,12 +39,13 @@ class Catalog:
         self.query_counts: dict[WireName, list[int]] = {}
         self.apexes = self.query_counts.keys()
         self.transfers: dict[WireName, Transfer] = {}
+        self.namespaces: dict[WireName, str] = {}
         self.change_handlers: list[ZoneChangeHandler] = []
         self.complete = False
         self.out_of_zone_counts = new_qtype_counts()
 
-    def replace(self, zone: Zone, transfer: Transfer | None = None) -> None:
-        """Add or replace a zone, along with any transfer settings from its source."""
+    def replace(self, zone: Zone, transfer: Transfer | None = None, namespace: str | None = None) -> None:
+        """Add or replace a zone, along with any transfer settings and namespace from its source."""
         apex = zone.index.origin
         before = self.zones.get(apex)
         self._put(apex, zone)
@@ -52,6 +54,10 @@ class Catalog:
             self.transfers.pop(apex, None)
         else:
             self.transfers[apex] = transfer
+        if namespace is None:
+            self.namespaces.pop(apex, None)
+        else:
+            self.namespaces[apex] = namespace
         self._notify_handlers(apex, before, zone)
 
     def mark_unavailable(self, apex: WireName) -> None:
@@ -63,6 +69,7 @@ class Catalog:
         """Stop serving a zone."""
         before = self.zones.pop(apex, None)
         self.transfers.pop(apex, None)
+        self.namespaces.pop(apex, None)
         if (counts := self.query_counts.pop(apex, None)) is not None:
             self.out_of_zone_counts[:] = map(add, self.out_of_zone_counts, counts)
             self._notify_handlers(apex, before, None)
@@ -109,6 +116,14 @@ class Catalog:
     def count_query(self, apex: WireName | None, qtype: int) -> None:
         counts = self.out_of_zone_counts if apex is None else self.query_counts[apex]
         counts[QTYPE_INDEX.get(qtype.to_bytes(2, "big"), OTHER_QTYPE_INDEX)] += 1
+
+    def may_follow(self, source: WireName, target: WireName) -> bool:
+        """Return whether a CNAME in the zone `source` may be resolved from the zone `target`.
+
+        Any tenant can create a Zone for a domain that it does not own, and must not get the traffic of CNAMEs that point there.
+        """
+        namespace = self.namespaces.get(target)
+        return namespace is None or namespace == self.namespaces.get(source) or is_within(target, source)
 
     def find(self, name: WireName, qtype: int = rdtype.NONE) -> WireName | None:
         """Return the apex of the zone that answers for the lowercase `name`, or None."""

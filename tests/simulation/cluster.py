@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, Final, cast
 from unittest.mock import patch
 
+import dns.flags
 import dns.message
 import dns.name
 
@@ -98,6 +99,7 @@ class Features:
     gateway: bool = False
     second_gateway: bool = False
     conversion_apis: bool = True
+    follow_cnames: bool = False
 
     @property
     def gateways(self) -> list[str]:
@@ -209,9 +211,10 @@ class Cluster:
         latest = max(self._started_at, self.world.now - STABLE_READINESS_S)
         return [each for each in self.ready_servers(group) if self.ready_since[each] <= latest]
 
-    def query(self, server: str, name: str, rdtype: str) -> dns.message.Message:
+    def query(self, server: str, name: str, rdtype: str, *, recursion: bool = False) -> dns.message.Message:
         """Ask a name server's responder directly, with the DO bit. Equal replies share one object, so do not change it."""
-        reply = self._servers[server].listeners.matcher.answer(_query_wire(name, rdtype), LOOPBACK, Transport.TCP)
+        query = _query_wire(name, rdtype, recursion)
+        reply = self._servers[server].listeners.matcher.answer(query, LOOPBACK, Transport.TCP)
         assert isinstance(reply, bytes), reply
         return _parse_reply(reply)
 
@@ -374,6 +377,7 @@ class Cluster:
                 group=group,
                 peers=tuple(Address(ADDRESSES[each], DNS_PORT) for each in NAME_SERVERS if NAME_SERVERS[each] == group),
                 cache_dir=self.folder / name,
+                follow_cnames=self.features.follow_cnames,
                 update_gateway=partial(exchange, gateway, group=group) if self.features.gateway else None,
             )
             server = self._servers[name] = NameServer(config)
@@ -423,8 +427,8 @@ class Cluster:
 
 
 @cache
-def _query_wire(name: str, rdtype: str) -> bytes:
-    return dns.message.make_query(name, rdtype, flags=0, want_dnssec=True, id=0).to_wire()
+def _query_wire(name: str, rdtype: str, recursion: bool) -> bytes:
+    return dns.message.make_query(name, rdtype, flags=dns.flags.RD * recursion, want_dnssec=True, id=0).to_wire()
 
 
 @lru_cache(maxsize=4096)

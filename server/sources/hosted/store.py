@@ -95,7 +95,7 @@ class SnapshotStore:
         if secondary is not None and secondary.expired:
             self._catalog.mark_unavailable(zone.index.origin)
         else:
-            self._catalog.replace(zone, content.header.transfer)
+            self._catalog.replace(zone, content.header.transfer, key.namespace)
         self.withheld.discard(domain)
         if self._domains.get(key, domain) != domain:
             self.remove(key)
