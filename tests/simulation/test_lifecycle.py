@@ -31,6 +31,8 @@ from tests.simulation.promises import QUIET_S, create_at_provider, delete_namesp
 from tests.simulation.site import (
     ANCHOR,
     ANCHOR_ADDRESS,
+    FOREIGN,
+    FOREIGN_ADDRESS,
     HOSTED,
     OUTSIDER,
     PLATFORM,
@@ -172,6 +174,38 @@ def test_one_setting_lets_every_namespace_publish() -> None:
         cluster.world.sleep(QUIET_S)
         assert view.answers(published.label) == only(published.value)
         assert view.answers(ANCHOR) == only(ANCHOR_ADDRESS)
+
+
+def test_default_grant_for_all_namespaces_adopts_nothing() -> None:
+    with run_site("route53") as site:
+        cluster, view = site.cluster, site.public
+        for_all: Object = {"namespaces": {"from": "All"}}
+        cluster.apply(view.zone(allowedRecordSets=[for_all]))
+        takeover = site.change(OUTSIDER, FOREIGN)
+        record_set = view.record_set(takeover)
+        record_set["spec"]["adoption"] = {"enabled": True, "match": "Any"}
+        unused = view.record_set(site.change(OUTSIDER, "unused"))
+        unused["spec"]["adoption"] = {"enabled": True}
+        cluster.apply(record_set, unused)
+        wait_until_programmed(cluster, unused)
+        cluster.world.sleep(QUIET_S)
+        assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
+
+        listed = {"records": [{"name": {"pattern": FOREIGN}, "types": ["A"]}]}
+        cluster.apply(view.zone(allowedRecordSets=[for_all | listed]))
+        view.wait_for(FOREIGN, takeover.value)
+
+
+def test_sources_get_only_unused_names_from_the_default_grant_of_a_migrated_zone() -> None:
+    with run_site("route53") as site:
+        cluster, view = site.cluster, site.public
+        zone = view.zone(allowedRecordSets=[{"namespaces": {"from": "All"}}])
+        cluster.apply(with_metadata(zone, {"annotations": {ADOPTION_ANNOTATION: "enabled"}}))
+        publish(site, SHOP, "app")
+        for change in (Change(OUTSIDER, FOREIGN, FOREIGN_ADDRESS), site.change(OUTSIDER, FOREIGN)):
+            INGRESS.publish(site, change)
+            cluster.world.sleep(QUIET_S)
+        assert view.answers(FOREIGN) == only(FOREIGN_ADDRESS)
 
 
 # Rebuilds

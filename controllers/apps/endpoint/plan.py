@@ -358,7 +358,9 @@ def _explain_refusals(hostname: str, placements: Sequence[Placement], endpoint: 
     )
 
 
-def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> EndpointFailure | None:
+def _check_grant(
+    zone: Zone, fragment: Fragment, inputs: EndpointInputs, *, adopts: bool = False
+) -> EndpointFailure | None:
     """Check that the Zone grants the record to both the endpoint's namespace and the RecordSet's namespace.
 
     Checking both prevents a tenant from borrowing the grants of a shared RecordSet namespace.
@@ -370,7 +372,7 @@ def _check_grant(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> Endp
             return EndpointFailure(
                 EndpointReason.NAMESPACE_NOT_RESOLVED, f"The labels of namespace {namespace} are not known yet."
             )
-        result = inputs.context.evaluate_grant(zone, labels, fragment.name, fragment.type)
+        result = inputs.context.evaluate_grant(zone, labels, fragment.name, fragment.type, adopts=adopts)
         if not result.accepted:
             return EndpointFailure(EndpointReason.NOT_ALLOWED_BY_ZONE, f"Namespace {namespace}: {result.message}")
     return None
@@ -386,7 +388,7 @@ def _build_record_set(
         **body,
         "zoneRef": {"namespace": zone.meta.namespace, "name": zone.meta.name},
         "provider": zone.spec.provider.dump(),
-        "adoption": _adoption(zone, inputs),
+        "adoption": _adoption(zone, fragment, inputs),
     }
     return GeneratedRecordSet(
         key=ObjectKey(inputs.namespace, name),
@@ -429,10 +431,12 @@ def _select_name(hostname: str, zone: Zone, fragment: Fragment, inputs: Endpoint
     return next((name for name in names if inputs.record_set(name) is None), usual)
 
 
-def _adoption(zone: Zone, inputs: EndpointInputs) -> dict[str, Any] | None:
+def _adoption(zone: Zone, fragment: Fragment, inputs: EndpointInputs) -> dict[str, Any] | None:
     """Return `spec.adoption` if the Zone opts in, with the fields that its Provider supports."""
     if zone.meta.annotations.get(ADOPTION_ANNOTATION) != "enabled":
         return None
+    if _check_grant(zone, fragment, inputs, adopts=True):
+        return None  # The namespace may still have the name if it is unused.
     version = inputs.provider_version(zone.spec.provider)
     schema = version.record_set.schemas.adoption if version is not None else None
     fields = schema.open_apiv3_schema.get("properties", {}) if schema is not None else {}

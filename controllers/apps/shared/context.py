@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any
+from typing import Any, Protocol
 
 from controllers.api.condition import ConditionResult
 from controllers.api.endpoint import EndpointConversion, EndpointRecordSet
@@ -27,8 +27,13 @@ from kube.informer import Informer
 from kube.objects import ObjectKey, ObjectMeta, ResourceRef
 from kube.timestamp import utc_now
 
-GrantEvaluator = Callable[[Zone, Mapping[str, str], str, str], ConditionResult]
-"""A function that checks whether a Zone grants a record name and type to a namespace with the given labels."""
+
+class GrantEvaluator(Protocol):
+    """The check whether a Zone grants a name and type to a namespace with these labels."""
+
+    def __call__(
+        self, zone: Zone, labels: Mapping[str, str], name: str, record_type: str, *, adopts: bool = False
+    ) -> ConditionResult: ...
 
 
 @dataclass(frozen=True, slots=True)

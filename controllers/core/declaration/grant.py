@@ -82,8 +82,21 @@ def evaluate_record_set_grant(claim: RecordSet, zone: Zone, labels: Mapping[str,
     return evaluate_grants(zone, labels, claim.spec.name, claim.spec.type)
 
 
-def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_type: str) -> ConditionResult:
-    """Check whether the Zone grants a name and type to a namespace with these labels."""
+def may_adopt(claim: RecordSet, zone: Zone, labels: Mapping[str, str] | None) -> bool:
+    """Return whether the Zone lets a RecordSet take over records that exist at the provider."""
+    if claim.meta.namespace == zone.meta.namespace:
+        return True
+    return labels is not None and evaluate_grants(zone, labels, claim.spec.name, claim.spec.type, adopts=True).accepted
+
+
+def evaluate_grants(
+    zone: Zone, labels: Mapping[str, str], name: str, record_type: str, *, adopts: bool = False
+) -> ConditionResult:
+    """Check whether the Zone grants a name and type to a namespace with these labels.
+
+    A RecordSet that `adopts` needs a grant that lists its records. The default of `from: All` is for unused names, and
+    must not give every namespace the records that others have made at the provider.
+    """
     grants = _grants_for(zone, labels)
     if not grants:
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAMESPACE_DENIED)
@@ -92,6 +105,8 @@ def evaluate_grants(zone: Zone, labels: Mapping[str, str], name: str, record_typ
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     if not any(record_type in record.types for record in matching):
         return condition_false(Reason.NOT_ALLOWED_BY_ZONE, TYPE_DENIED)
+    if adopts and not any(_covers(record, name, record_type) for grant in grants for record in grant.records or ()):
+        return condition_false(Reason.NOT_ALLOWED_BY_ZONE, NAME_DENIED)
     return ACCEPTED
 
 

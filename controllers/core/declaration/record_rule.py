@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from controllers.api.condition import (
@@ -20,7 +21,7 @@ from controllers.api.record_set import RecordSet
 from controllers.api.zone import Zone
 from controllers.api.zone_unit import PART_NAME
 from controllers.core.declaration.eviction import EVICTED, is_claim_evicted
-from controllers.core.declaration.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut
+from controllers.core.declaration.grant import evaluate_grants, evaluate_record_set_grant, find_held_cut, may_adopt
 from controllers.core.declaration.payload_rule import AcceptanceResult, convert_record_set, evaluate_record_set_payload
 from controllers.core.providercontract.field import format_errors, validate_reference
 from controllers.core.zoneunit.inputs import ZoneInputs, contracts_of
@@ -37,6 +38,9 @@ def evaluate_record_set(claim: RecordSet, zone: Zone, inputs: ZoneInputs) -> Acc
     for rule in RULES:
         if not (result := rule(claim, zone, inputs)).accepted:
             return result
+    if claim.spec.adoption is not None and not may_adopt(claim, zone, inputs.labels_of(claim.meta.namespace)):
+        # This is no rejection, because a move or an undeletion sets the field on every tenant's RecordSets.
+        claim = replace(claim, spec=claim.spec.model_copy(update={"adoption": None}))
     return convert_record_set(claim, zone, inputs, *contracts_of(inputs))
 
 
