@@ -35,7 +35,15 @@ from operations.dns_client import (
     send_query,
     transfer_zone,
 )
-from operations.migrate.plan import REGISTRY_TYPES, Affix, MigrationOptions, MigrationPlan, plan_migration, txt_names
+from operations.migrate.plan import (
+    DEFAULT_OWNER_ID,
+    REGISTRY_TYPES,
+    Affix,
+    MigrationOptions,
+    MigrationPlan,
+    plan_migration,
+    txt_names,
+)
 from operations.providers import find_registration
 from operations.zone.builder import ImportTarget, ZoneImportError, zone_object_name
 from operations.zone.manifests import ManifestFormat, dump_manifests
@@ -232,6 +240,12 @@ def _print_manifests(
     manifests = list(plan.manifests)
     if identity is not None:
         manifests.insert(0, _retaining_class(target, parse_object_name(identity, "--identity"), plan.owner_id))
+        if plan.owner_id == DEFAULT_OWNER_ID:
+            typer.echo(
+                f"the ZoneClass has the owner ID {DEFAULT_OWNER_ID}; if another cluster writes to {plan.domain}, give each "
+                "its own ownerID, or they overwrite each other's records",
+                err=True,
+            )
     typer.echo(dump_manifests(manifests, output_format), nl=False)
 
 

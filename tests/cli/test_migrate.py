@@ -93,6 +93,12 @@ def test_upsert_only_policy_adds_a_class_that_retains_records(zone_file: str) ->
     assert zone_class["spec"]["parameters"] == {"recordDeletionPolicy": "Retain", "ownership": ownership}
 
 
+@pytest.mark.parametrize("owner", ["default", "prod"])
+def test_owner_id_that_every_cluster_has_gets_a_note(zone_file: str, owner: str) -> None:
+    arguments = ("--plan", "--zone-file", zone_file, "--policy", "upsert-only", "--identity", "aws")
+    assert ("its own ownerID" in run(*arguments, "--txt-owner-id", owner).stderr) == (owner == "default")
+
+
 @pytest.mark.parametrize("owner", ["other", "a=b", "x" * 100, "größe"])
 def test_generated_class_has_a_valid_and_stable_owner_id(zone_file: str, owner: str) -> None:
     def generate(owner: str) -> OwnershipParameter:
