@@ -158,10 +158,12 @@ class Observations:
 
 def gaps(zone: Zone, before: Content, seen: list[dict[Key, Reply]]) -> Iterator[str]:
     """Yield the replies during a change that were neither old nor new, for the names that had records all along."""
+    has_same_names = before.keys() == zone.content.keys()
     for key in sorted({key for replies in seen for key in replies}):
         old, new = look_up(before, *key), look_up(zone.content, *key)
         is_own = _is_own(before, key, old) and _is_own(zone.content, key, new)
-        if old != new and not is_own:
+        is_untouched = old == new and has_same_names
+        if not is_own and not is_untouched:
             continue  # Such a name passes through the states of its neighbors, such as a wildcard or a delegation.
         for reply in (each[key] for each in seen if key in each):
             if _without_ttl(reply) not in (_without_ttl(old), _without_ttl(new)):

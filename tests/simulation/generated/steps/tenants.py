@@ -41,7 +41,7 @@ _BEYOND_THE_GRANT: Final = (
 
 def _refused_value(run: Run, author: str, rdtype: str) -> str:
     value = "ns.attacker.test" if rdtype == "NS" else run.new_value(rdtype)
-    run.model.refused_values[value] = author
+    run.model.refused_values[f"{value}." if rdtype == "NS" else value] = author
     return value
 
 

@@ -110,7 +110,7 @@ def delete_zone(run: Run, dice: Dice) -> None:
     zone = dice.pick("zone", (each for each in run.open_zones if _can_be_deleted(run, each)))
     run.settle()
     for record in zone.records.values():
-        if record.writer in edits.SOURCE_WRITERS:  # The command refuses to delete their records.
+        if record.writer in edits.SOURCE_WRITERS:  # The model does not know when their records return.
             edits.write(run, dice, record, ABSENT)
     if zone.place.provider in ("route53", "cloudflare"):
         set_foreign_record(run, zone)  # It would rightly block the deletion of the zone at the provider.
