@@ -18,7 +18,18 @@ from controllers.api.group import RECORD_SETS
 from tests.product.harness import condition, is_programmed
 from tests.simulation.cluster import Cluster, Object
 from tests.simulation.exact import manifests
-from tests.simulation.exact.content import APEX, NO_DATA, NO_NAME, Content, Key, Reply, RRset, look_up, proven_types
+from tests.simulation.exact.content import (
+    APEX,
+    NO_DATA,
+    NO_NAME,
+    Content,
+    Key,
+    Reply,
+    RRset,
+    cut_above,
+    look_up,
+    proven_types,
+)
 from tests.simulation.exact.model import CHILD, HOSTED, Model, Zone
 from tests.simulation.exact.tenancy import OWNER, Claim
 
@@ -126,6 +137,8 @@ class Observations:
             is_current = claim.published is not None and zone.tenancy.is_allowed(claim)
             has_failed = claim.key in zone.at_provider or (claim.spec.alias and not model.resolve(claim.spec.alias))
             is_live = _is_accepted(stored) and is_programmed(stored)
+            if zone.provider == "rfc2136" and cut_above(zone.content, claim.name) not in (None, claim.name):
+                has_failed = not is_live  # It waits for an answer, which a delegation hides unless it came later.
             if _is_accepted(stored) != is_current or is_live != (is_current and not has_failed):
                 conditions = stored.get("status", {}).get("conditions", ())
                 reported = [
