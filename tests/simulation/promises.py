@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import count
+from itertools import count, product
 from typing import Any, Final, cast
 
 from controllers.api.derived import TENANT_LABEL
@@ -14,12 +14,13 @@ from controllers.api.group import DNSSEC_LABEL, HOSTED_ZONES, RECORD_SETS, ZONE_
 from controllers.api.include import FOLLOWS_ANNOTATION
 from controllers.api.record_withdrawal import RECORD_WITHDRAWALS
 from controllers.audit.controller import SETTLE_S
+from controllers.providers.shared.lifecycle.batch import MAX_UNSPECIFIC_REFUSALS_PER_SYNC
 from controllers.runtime.metrics import STALE_SERVERS
 from controllers.runtime.recorder import EVENTS
 from kube.errors import KubeError
 from standalone.store.record import Event
 from tests.product.harness import condition, is_programmed
-from tests.simulation import faults
+from tests.simulation import faults, refusals
 from tests.simulation.backends import ExternalBackend
 from tests.simulation.cluster import API, MANAGERS, NAME_SERVERS, Cluster, Object, run_cluster
 from tests.simulation.hostile import forged_metadata, with_metadata
@@ -53,6 +54,8 @@ CUT_OFF_S: Final = 60.0
 """The documented time within which a cut-off name server stops being ready."""
 QUIET_S: Final = 20.0
 """How long an answer must stay the same to count as unaffected. It exceeds the delays on every path."""
+UNDISTURBED_EDIT_S: Final = 4.0
+"""How long an edit may take to reach a provider. It is less than any backoff of a rejection or pause of Cloudflare."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -468,6 +471,91 @@ def audit_follows_what_is_published(trial: Trial) -> None:
     assert len(findings) == (len(site.views) if is_known_to_be_absent else 0), findings
     assert all(aliases["absent"].value in each for each in findings), findings
     wait_until_programmed(cluster, site.public.record_set(aliases["absent"]))
+
+
+# Refusals by a provider
+
+
+@promise()
+def refused_record_delays_no_other(trial: Trial) -> None:
+    """Whatever the error, a record that cannot be created, edited or deleted holds up no other in its batch or after it."""
+    cluster, site, view, provider = trial.cluster, trial.site, trial.view, trial.path.provider
+    for number, error in enumerate(refusals.RECORD_ERRORS[provider]):
+        prefix = f"refused-{number}-"
+        created, edited, deleted = (prefix + each for each in ("new", "edited", "deleted"))
+        old = [view.record_set(site.change(SHOP, label)) for label in (edited, deleted)]
+        cluster.apply(*old)
+        for each in old:
+            wait_until_programmed(cluster, each)
+        new = [view.record_set(site.change(SHOP, label)) for label in (created, edited)]
+        first = site.change(PLATFORM, "www")
+        with refusals.refusing(cluster, provider, "change", error, prefix) as refused:
+            with cluster.backends[provider].outage():  # The changes pile up, and share a batch.
+                cluster.delete(old[1])
+                cluster.apply(*new, view.record_set(first))
+                cluster.world.sleep(1.0)
+            # A server error looks like an outage, so only the retries of the request can tell its changes apart.
+            _assert_published_promptly(view, first, error, 90.0 if refusals.is_server_error(error) else QUIET_S)
+            _assert_edit_is_prompt(site, error)
+            assert _has_text(refused, created)
+            assert not any(is_programmed(cluster.get(each) or {}) for each in new)
+
+
+@promise()
+def refused_zone_delays_no_other(trial: Trial) -> None:
+    """Whatever the operation and the error, a zone that the provider refuses holds up no other of the account."""
+    cluster, site, provider = trial.cluster, trial.site, trial.path.provider
+    cases = product(refusals.ZONE_OPERATIONS[provider], refusals.ZONE_ERRORS[provider])
+    for number, (operation, error) in enumerate(each for each in cases if refusals.is_possible(*each)):
+        view = replace(site.public, name=f"zone-{number}", domain=f"refused-{number}.test")
+        zone = view.zone(zoneClassRef={"namespace": PLATFORM, "name": site.public.name})
+        cluster.backends[provider].prepare_zone(view.domain)
+        if operation == "delete":
+            cluster.apply(zone)
+            wait_until_programmed(cluster, zone)
+        with refusals.refusing(cluster, provider, operation, error, view.domain) as refused:
+            if operation == "delete":
+                cluster.delete(zone)
+            elif operation == "change":
+                cluster.apply(zone, view.record_set(site.change(PLATFORM, "www")))
+            else:
+                cluster.apply(zone)
+            cluster.world.poll_until(partial(_has_text, refused, view.domain), f"{error!r} for {operation}")
+            _assert_edit_is_prompt(site, (operation, error))
+
+
+@promise()
+def revoked_permission_costs_few_requests(trial: Trial) -> None:
+    """Credentials that may change nothing cause no request per record, and the changes follow once they may again."""
+    cluster, site, view, provider = trial.cluster, trial.site, trial.view, trial.path.provider
+    denial = refusals.RECORD_ERRORS[provider][0]
+    record_sets = [view.record_set(site.change(SHOP, f"refused-{number}")) for number in range(40)]
+    with refusals.refusing(cluster, provider, "change", denial, "refused") as refused:
+        with cluster.backends[provider].outage():  # The changes pile up.
+            cluster.apply(*record_sets)
+            cluster.world.sleep(5.0)
+        cluster.world.poll_until(lambda: refused, "the first refusal")
+        cluster.world.sleep(QUIET_S)
+        assert len(refused) <= MAX_UNSPECIFIC_REFUSALS_PER_SYNC
+        assert not any(is_programmed(cluster.get(each) or {}) for each in record_sets)
+    cluster.world.poll_until(lambda: is_programmed(cluster.get(record_sets[-1]) or {}), "the retry", timeout_s=360.0)
+
+
+def _has_text(texts: list[str], wanted: str) -> bool:
+    return any(wanted in each for each in texts)
+
+
+def _assert_edit_is_prompt(site: Site, cause: object) -> None:
+    change = site.change(PLATFORM, "www")
+    site.cluster.apply(site.public.record_set(change))
+    _assert_published_promptly(site.public, change, cause, UNDISTURBED_EDIT_S)
+
+
+def _assert_published_promptly(view: View, change: Change, cause: object, timeout_s: float) -> None:
+    """Wait until the provider has a change, and then until it is Programmed."""
+    world, what = view.cluster.world, f"{change.label} despite {cause!r}"
+    world.poll_until(lambda: view.answers(change.label) == only(change.value), what, timeout_s)
+    world.poll_until(lambda: is_programmed(view.cluster.get(view.record_set(change)) or {}), what, QUIET_S)
 
 
 # Faults

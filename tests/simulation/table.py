@@ -78,6 +78,11 @@ NOT_APPLICABLE: Final[dict[Cell, str]] = {
         (*_WRITERS, "external"),
         "The rule belongs to the providers that write to another service, whatever wrote the RecordSet.",
     ),
+    **_cells(
+        ("refused_record_delays_no_other", "refused_zone_delays_no_other", "revoked_permission_costs_few_requests"),
+        (*_WRITERS, "external"),
+        "Only a provider that writes to another service can be refused, whatever wrote the RecordSet.",
+    ),
     **_cells("signed_zone_validates", _PROVIDERS, "Only hosted zones are signed by dns-api."),
     **_cells("signed_zone_validates", "reverse", "A reverse zone is signed like any hosted zone, whatever it derives."),
     **_cells("signed_zone_validates", "included", "A view is signed like any hosted zone, whatever it includes."),

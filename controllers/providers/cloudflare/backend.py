@@ -18,6 +18,7 @@ from controllers.providers.cloudflare.errors import (
     InvalidResponseError,
     InvalidTokenError,
     NotFoundError,
+    OperationLimitedError,
     RejectedError,
     ThrottledError,
     UnavailableError,
@@ -27,7 +28,7 @@ from controllers.providers.cloudflare.ownership_backend import CloudflareBackend
 from controllers.providers.cloudflare.records import CloudflareRecords
 from controllers.providers.cloudflare.session import Account, AccountRegistry
 from controllers.providers.cloudflare.state import CloudflareFormat
-from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, Scope
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import (
     BatchLimits,
@@ -97,6 +98,7 @@ class BatchThrottledError(ProviderError):
     """A batch has to wait for the rate limit."""
 
     reason = Reason.PROVIDER_CHANGE_DEFERRED
+    scope = Scope.ACCOUNT
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,6 +164,8 @@ class ZoneBackend(Backend):
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         try:
             posted = await self.account.client.submit_batch(zone.id, merge_changes(each.request for each in changes))
+        except OperationLimitedError:
+            raise
         except ThrottledError as error:
             throttled = BatchThrottledError("The change is delayed by the Cloudflare account's rate limit.")
             throttled.retry_after_s = error.retry_after_s

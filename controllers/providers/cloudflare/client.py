@@ -45,6 +45,7 @@ from controllers.providers.cloudflare.errors import (
     UnavailableError,
     classify_error,
 )
+from controllers.providers.shared.lifecycle.errors import Scope
 from controllers.runtime.metrics import provider_call
 from kube.ratelimit import RateLimiter, WaitTooLongError
 from kube.timestamp import parse_http_date, parse_retry_after, utc_now
@@ -294,7 +295,8 @@ class CloudflareClient:
             with provider_call("cloudflare"), _translate_errors(authenticating):
                 return await request()
         except ThrottledError as error:
-            error.retry_after_s = self.limiter.pause(error.retry_after_s)
+            if error.scope is Scope.ACCOUNT:
+                error.retry_after_s = self.limiter.pause(error.retry_after_s)
             raise
 
 
@@ -328,4 +330,5 @@ def _status_error(error: cloudflare.APIStatusError, authenticating: bool) -> Clo
         errors,
         parse_retry_after(response.headers.get("retry-after")) or 0.0,
         authenticating=authenticating,
+        is_write=response.request.method != "GET",
     )

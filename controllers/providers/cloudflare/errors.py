@@ -12,7 +12,7 @@ from http import HTTPStatus
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
-from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError
+from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError, Scope
 
 MAX_MESSAGE_CHARS: Final = 200
 REJECTED: Final = "Cloudflare API rejected the request"
@@ -50,6 +50,18 @@ class ThrottledError(UnavailableError):
     """A throttled request, which may be retried after `retry_after_s`."""
 
     outcome_unknown = False
+    scope = Scope.ACCOUNT
+
+
+class OperationLimitedError(ThrottledError):
+    """A limit on one kind of write, such as adding zones. The account's other requests are still served."""
+
+    scope = Scope.OPERATION
+
+    @property
+    def condition(self) -> ConditionResult:
+        fix = "Only this operation is limited, and it is retried later. If that persists, ask Cloudflare to raise the limit."
+        return condition_false(self.reason, f"{self.message}. {fix}")
 
 
 class RateLimitedError(ThrottledError, RequestDelayedError):
@@ -68,6 +80,8 @@ class AccessDeniedError(CloudflareError):
 
 class InvalidTokenError(AccessDeniedError):
     """The token is unknown, malformed or revoked."""
+
+    scope = Scope.ACCOUNT
 
 
 class NotFoundError(CloudflareError):
@@ -97,10 +111,12 @@ NO_ROUTE_CODES: Final = frozenset({7000})
 CONFLICT_CODES: Final = frozenset({1061, 81053, 81054, 81055, 81056, 81057, 81058})
 THROTTLE_CODES: Final = frozenset({971, 10429})
 AUTHENTICATION_CODES: Final = frozenset({10000, 10001})
+ACCOUNT_LIMIT_CODES: Final = THROTTLE_CODES | AUTHENTICATION_CODES | {0, 429, 1015}
+"""The codes with which status 429 does not name a limit of its own. 0 stands for a response without one."""
 
 
 def classify_error(
-    status: int, errors: Sequence[ApiErrorDetail], retry_after_s: float, *, authenticating: bool
+    status: int, errors: Sequence[ApiErrorDetail], retry_after_s: float, *, authenticating: bool, is_write: bool = False
 ) -> CloudflareError:
     """Map an error response to an exception. `authenticating` marks a token verification request.
 
@@ -108,6 +124,9 @@ def classify_error(
     """
     code = errors[0].code if errors else 0
     message = format_api_error(status, errors)
+    # If this is the account's limit after all, the read that precedes every write meets it too.
+    if status == 429 and is_write and code not in ACCOUNT_LIMIT_CODES:
+        return OperationLimitedError(message, code=code, retry_after_s=retry_after_s)
     if status == 429 or code in THROTTLE_CODES:
         return ThrottledError(message, code=code, retry_after_s=retry_after_s)
     if _is_outage(status, code):

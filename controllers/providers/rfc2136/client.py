@@ -15,7 +15,7 @@ import dns.update
 from controllers.api.condition import Reason
 from controllers.probe.address import DNS_PORT, Address, ServerName
 from controllers.providers.rfc2136.config import NAME
-from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, Scope
 from controllers.providers.shared.lifecycle.rrset import RRset
 from controllers.runtime.metrics import provider_call
 from kube import system
@@ -43,6 +43,7 @@ class AccessDeniedError(ProviderError):
     """The server does not accept the key, or does not allow it the operation."""
 
     reason = Reason.PROVIDER_ACCESS_DENIED
+    scope = Scope.ZONE
 
 
 class _TransferRefusedError(AccessDeniedError):
@@ -191,6 +192,6 @@ def _update_error(rcode: dns.rcode.Rcode, credential: str) -> ProviderError:
     if rcode == dns.rcode.REFUSED:
         # A policy can refuse single names and types, so the rest of the batch may succeed.
         message = f"The server refused the update. Allow {credential} to update this name and type, or see its log."
-        return ChangeRejectedError(Rejection.INVALID, Reason.PROVIDER_ACCESS_DENIED, message)
+        return ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_ACCESS_DENIED, message)
     message = f"The server returned {dns.rcode.to_text(rcode)} for the update. See its log."
-    return ChangeRejectedError(Rejection.INVALID, Reason.PROVIDER_INVALID_REQUEST, message)
+    return ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_INVALID_REQUEST, message)

@@ -31,6 +31,7 @@ from controllers.providers.route53.errors import (
     ServiceUnavailableError,
 )
 from controllers.providers.route53.session import CredentialChain, SessionCache, translate_errors
+from controllers.providers.shared.lifecycle.errors import Scope
 from controllers.runtime.metrics import provider_call
 from kube.fencing import assert_leading
 from kube.ratelimit import RateLimiter
@@ -202,7 +203,7 @@ class Route53Api:
                 send = functools.partial(contextvars.copy_context().run, self._send, operation, params)
                 return await asyncio.get_running_loop().run_in_executor(self._executor, send)
         except ServiceUnavailableError as failure:
-            if not failure.outcome_unknown:
+            if failure.scope is Scope.ACCOUNT:
                 self._limiter.pause(failure.retry_after_s)
             raise
 
@@ -212,8 +213,11 @@ class Route53Api:
                 method = getattr(self._sessions.route53(self._chain), operation)
                 assert_leading()  # The lifecycle cannot cancel a thread, and creating the session takes time.
                 return method(**params)
-        except AccessDeniedError:
-            self._sessions.forget(self._chain.identity)  # the credentials may have been rotated
+        except AccessDeniedError as denial:
+            # A batch follows a successful read, and narrowing it down must not assume the roles anew each time.
+            is_about_records = denial.scope is Scope.RECORD and operation == "change_resource_record_sets"
+            if not is_about_records:
+                self._sessions.forget(self._chain.identity)  # the credentials may have been rotated
             raise
 
 

@@ -25,7 +25,7 @@ from botocore.exceptions import (
 from botocore.parsers import ResponseParserError
 
 from controllers.api.condition import ConditionResult, Reason, condition_false
-from controllers.providers.shared.lifecycle.errors import ProviderError, Rejection
+from controllers.providers.shared.lifecycle.errors import ProviderError, Rejection, Scope
 from kube.timestamp import parse_retry_after
 
 
@@ -60,6 +60,12 @@ class AccessDeniedError(Route53Error):
     reason = Reason.PROVIDER_ACCESS_DENIED
 
 
+class InvalidCredentialsError(AccessDeniedError):
+    """AWS does not accept the credentials for any request."""
+
+    scope = Scope.ACCOUNT
+
+
 class NotFoundError(Route53Error):
     """The hosted zone or change does not exist."""
 
@@ -70,6 +76,12 @@ class ResourceConflictError(Route53Error):
     """The request conflicts with existing resources in the account."""
 
     reason = Reason.PROVIDER_CONFLICT
+
+
+class ZoneQuotaError(ResourceConflictError):
+    """The account may create no more hosted zones."""
+
+    scope = Scope.OPERATION
 
 
 class CallerReferenceUsedError(ResourceConflictError):
@@ -128,6 +140,12 @@ class ServiceUnavailableError(Route53Error):
             self.reason = Reason.PROVIDER_CHANGE_DEFERRED
 
 
+class AccountUnavailableError(ServiceUnavailableError):
+    """AWS throttles the account, or cannot be reached at all."""
+
+    scope = Scope.ACCOUNT
+
+
 INVALID_BATCH_CODE: Final = "InvalidChangeBatch"
 INVALID_BATCH_TAG: Final = b"<InvalidChangeBatch"
 MAX_ROOT_TAG_OFFSET: Final = 200
@@ -156,9 +174,10 @@ _QUOTA_EXCEEDED: Final = re.compile(r"\brecord(s| sets) limit of \d+ exceeded")
 _QUOTED: Final = re.compile(r"'.*'", re.DOTALL)
 """Matches the user input that AWS quotes in an error message."""
 _ACCESS_DENIED_CODES: Final = frozenset(
+    {"AccessDenied", "AccessDeniedException", "NotAuthorized", "UnauthorizedOperation"}
+)
+_CREDENTIAL_CODES: Final = frozenset(
     {
-        "AccessDenied",
-        "AccessDeniedException",
         "AuthFailure",
         "ExpiredToken",
         "ExpiredTokenException",
@@ -166,11 +185,9 @@ _ACCESS_DENIED_CODES: Final = frozenset(
         "InvalidClientTokenId",
         "InvalidSignatureException",
         "MissingAuthenticationToken",
-        "NotAuthorized",
         "OptInRequired",
         "RegionDisabledException",
         "SignatureDoesNotMatch",
-        "UnauthorizedOperation",
         "UnrecognizedClientException",
     }
 )
@@ -190,7 +207,6 @@ _CONFLICT_MESSAGES: Final = {
     "HostedZoneNotEmpty": "The hosted zone cannot be deleted while it has record sets other than the apex NS and SOA.",
     "ConflictingDomainExists": "Route 53 has a domain that conflicts with this one.",
     "DelegationSetNotAvailable": "Route 53 cannot create another hosted zone of this name.",
-    "TooManyHostedZones": "The AWS account has reached its hosted zone quota.",
 }
 
 
@@ -204,7 +220,7 @@ def classify_error(error: Exception) -> Route53Error | None:
         case ParamValidationError():
             return InvalidInputError("The request failed the AWS SDK's parameter validation.")
         case EndpointConnectionError() | ConnectTimeoutError():
-            return ServiceUnavailableError("Cannot connect to AWS; retrying.")
+            return AccountUnavailableError("Cannot connect to AWS; retrying.")
         case HTTPClientError() | ResponseParserError():
             return ServiceUnavailableError(SERVICE_FAILED, outcome_unknown=True)
         case BotoCoreError():
@@ -221,7 +237,7 @@ def _classify_response(response: Any) -> Route53Error:
         message = "Route 53 is still processing an earlier request for the hosted zone."
         return ServiceUnavailableError(message, retry_after_s=wait_s, busy=True)
     if code in _THROTTLE_CODES or status == 429:
-        return ServiceUnavailableError("AWS throttled the request; retrying.", retry_after_s=wait_s)
+        return AccountUnavailableError("AWS throttled the request; retrying.", retry_after_s=wait_s)
     if code == INVALID_BATCH_CODE:
         return BatchRejectedError(_classify_batch_error(str(response["Error"].get("Message", ""))))
     if code == "NoSuchHealthCheck":
@@ -232,9 +248,15 @@ def _classify_response(response: Any) -> Route53Error:
         return NotFoundError("The hosted zone or change was not found in Route 53.")
     if code == "HostedZoneAlreadyExists":
         return CallerReferenceUsedError("The caller reference was used before.")
+    if code == "TooManyHostedZones":
+        return ZoneQuotaError(
+            "The AWS account has reached its hosted zone quota. Delete a zone or request an increase."
+        )
     if code in _CONFLICT_MESSAGES:
         return ResourceConflictError(_CONFLICT_MESSAGES[code])
-    if code in _ACCESS_DENIED_CODES or status in {401, 403}:
+    if code in _CREDENTIAL_CODES or status == 401:
+        return InvalidCredentialsError("AWS did not accept the credentials. Check those of the Route53Identity.")
+    if code in _ACCESS_DENIED_CODES or status == 403:
         return AccessDeniedError("AWS denied the request. Check the IAM permissions of the Route53Identity.")
     if status >= 500 or not 400 <= status < 500:
         return ServiceUnavailableError(SERVICE_FAILED, retry_after_s=wait_s, outcome_unknown=True)

@@ -23,8 +23,16 @@ MAX_RESPONSE_BYTES: Final = 128 << 20
 _FILTER: Final[TypeAdapter[DomainFilter | None]] = TypeAdapter(DomainFilter | None)
 _RECORD_SETS: Final[TypeAdapter[list[WireRecordSet] | None]] = TypeAdapter(list[WireRecordSet] | None)
 _FAILURES: Final = frozenset(
-    {HTTPStatus.BAD_REQUEST, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.INTERNAL_SERVER_ERROR}
+    {
+        HTTPStatus.BAD_REQUEST,
+        HTTPStatus.FORBIDDEN,
+        HTTPStatus.CONFLICT,
+        HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
+        HTTPStatus.UNPROCESSABLE_ENTITY,
+        HTTPStatus.INTERNAL_SERVER_ERROR,
+    }
 )
+"""The statuses that one record set can cause."""
 T = TypeVar("T")
 
 

@@ -108,7 +108,9 @@ class WebhookZone:
         except ProviderError:
             raise failure from None
         if not all(map(self._is_applied, edits)):
-            raise ChangeRejectedError(Rejection.INVALID, Reason.PROVIDER_INVALID_REQUEST, failure.message)
+            raise ChangeRejectedError(
+                Rejection.UNSPECIFIC, Reason.PROVIDER_INVALID_REQUEST, failure.message, is_partial=True
+            )
 
     def _is_applied(self, edit: Edit) -> bool:
         current = self.rrsets.get(edit.name_and_type)

@@ -6,7 +6,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from controllers.api.condition import ConditionResult
+from controllers.api.condition import ConditionResult, Reason
+from controllers.providers.shared.lifecycle.batch import History
 from controllers.providers.shared.lifecycle.errors import Rejection
 from controllers.providers.shared.lifecycle.model import Change, Listing
 from controllers.providers.shared.lifecycle.plan import Plan
@@ -42,6 +43,14 @@ class _Failure:
     retry_at: float
 
 
+@dataclass(frozen=True, slots=True)
+class _Interruptions:
+    """A change that was in `count` requests with an unknown outcome in a row."""
+
+    change: Change
+    count: int
+
+
 class ChangeBackoff:
     """The failed changes of one zone. One is retried early if its cause may be gone."""
 
@@ -50,17 +59,31 @@ class ChangeBackoff:
         self._clock = clock
         self._failures: dict[ObjectKey, _Failure] = {}
         self._waiting: set[ObjectKey] = set()
+        self._interruptions: dict[ObjectKey, _Interruptions] = {}
         self._unserved_since: dict[ObjectKey, float] = {}
 
     def hold_back(self, plans: Sequence[Plan], listing: Listing) -> list[Plan]:
         """Block the plans whose change must not be retried yet, and forget the changes that are no longer planned."""
         changes = {plan.key: plan.change for plan in plans}
         self._failures = {key: each for key, each in self._failures.items() if changes.get(key) == each.change}
+        self._interruptions = {
+            key: each for key, each in self._interruptions.items() if changes.get(key) == each.change
+        }
         self._waiting = {key for key, each in self._failures.items() if self._must_wait(each, listing)}
         return [plan.block(self._explain(plan)) if plan.key in self._waiting else plan for plan in plans]
 
     def has_failed(self, key: ObjectKey) -> bool:
         return key in self._failures
+
+    def history_of(self, key: ObjectKey) -> History:
+        failure = self._failures.get(key)
+        interruptions = self._interruptions.get(key)
+        return History(failure.kind if failure else None, interruptions.count if interruptions else 0)
+
+    def record_interruption(self, change: Change) -> None:
+        """Count a request with an unknown outcome that contained the change."""
+        key = change.item.key
+        self._interruptions[key] = _Interruptions(change, self.history_of(key).interruptions + 1)
 
     def was_altered(self, change: Change, condition: ConditionResult) -> bool:
         """Return whether the service answered the item's last request, recorded with `condition`, with other records.
@@ -78,7 +101,8 @@ class ChangeBackoff:
         key = change.item.key
         previous = self._failures.get(key)
         count = previous.count + 1 if previous is not None else 1
-        retry_at = self._clock() + self._delay_s(kind, count)
+        retry_at = self._clock() + self._delay_s(kind, condition.reason, count)
+        self._interruptions.pop(key, None)
         surroundings = self._surroundings(change, kind, listing)
         self._failures[key] = _Failure(change, kind, condition, surroundings, count, retry_at)
         self._waiting.add(key)
@@ -112,13 +136,16 @@ class ChangeBackoff:
         difference = _describe_difference(self._provider, plan)
         return replace(failure.condition, message=f"{failure.condition.message} {difference}")
 
-    def _delay_s(self, kind: Rejection, count: int) -> float:
+    def _delay_s(self, kind: Rejection, reason: Reason, count: int) -> float:
         intervals = self._provider.intervals
         if kind is Rejection.STALE and count == 1:
             return intervals.retry_s  # the next listing usually shows what changed
         if kind is Rejection.INEFFECTIVE:
             return min((1 << min(count - 1, 32)) * intervals.rejection_retry_s, MAX_INEFFECTIVE_DELAY_S)
         factor = min(1 << min(count - 1, MAX_BACKOFF_FACTOR), MAX_BACKOFF_FACTOR)
+        if reason is Reason.PROVIDER_ACCESS_DENIED:
+            # Nothing in the cluster changes when a permission is granted, so only a retry can notice it.
+            return min(factor * intervals.rejection_retry_s, intervals.max_retry_s)
         return factor * intervals.rejection_retry_s
 
     def _must_wait(self, failure: _Failure, listing: Listing) -> bool:

@@ -1,42 +1,116 @@
 """Packing of changes into batches, and their submission.
 
 The unit of packing is a group: one RecordSet's change, or all changes of a replacement. A rejected batch is bisected
-until the groups at fault are alone, so that one tenant's mistake does not block the others.
+until the groups at fault are alone, so that one tenant's mistake does not block the others. The number of refused
+requests is limited, because the service may be refusing everything.
 """
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, as_rejection
 from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize, Change, Receipt, RemoteZone
 from controllers.providers.shared.lifecycle.plan import Plan, total_size
 from controllers.providers.shared.lifecycle.protocol import Backend
+from kube import system
 from kube.objects import ObjectKey
 
 MAX_RETRIES_PER_SYNC: Final = 1000
 """Bounds the requests and the saved intents of one sync."""
+MAX_REFUSALS_PER_SYNC: Final = 64
+"""After this many refused requests, the rest waits for the next sync, which also picks up new edits."""
+MAX_UNSPECIFIC_REFUSALS_PER_SYNC: Final = 16
+"""Enough to find one forbidden change in a full batch. It is also all that a revoked permission costs."""
+ALL_REFUSED: Final = (
+    "The provider refused every request that contained this change, along with others. "
+    "Check that the ZoneClass's credentials may change these records."
+)
 
 Group = tuple[Plan, ...]
 Batch = tuple[Group, ...]
 
 
-def select_batches(plans: Iterable[Plan], limits: BatchLimits, has_failed: Callable[[ObjectKey], bool]) -> list[Batch]:
+@dataclass(frozen=True, slots=True)
+class History:
+    """What became of the earlier attempts at a change.
+
+    Attributes:
+        rejection: Why the last one was rejected.
+        interruptions: How many in a row were in a request with an unknown outcome.
+    """
+
+    rejection: Rejection | None = None
+    interruptions: int = 0
+
+
+def select_batches(
+    plans: Iterable[Plan], limits: BatchLimits, history_of: Callable[[ObjectKey], History]
+) -> list[Batch]:
     """Return the batches of one sync. Changes that are left out wait for the next.
 
-    A group that failed before gets its own batch, which saves bisecting a shared one again.
+    Groups that failed before follow the others, and share no batch with them.
     """
-    first_attempts, retries = [], []
+    first_attempts, rejected, suspected = [], [], []
+    interrupted: dict[int, list[Group]] = defaultdict(list)
     for group in _group(plans):
-        if any(has_failed(plan.key) for plan in group):
-            retries.append(group)
+        histories = [history_of(plan.key) for plan in group]
+        rejections = {each.rejection for each in histories if each.rejection is not None}
+        interruptions = max(each.interruptions for each in histories)
+        if interruptions:
+            interrupted[interruptions].append(group)
+        elif Rejection.UNSPECIFIC in rejections:
+            suspected.append(group)
+        elif rejections:
+            rejected.append(group)
         else:
             first_attempts.append(group)
-    shared = _pack(first_attempts, limits.target)[: limits.batches_per_sync]
-    return [*shared, *((group,) for group in retries[:MAX_RETRIES_PER_SYNC])]
+
+    batches = _pack(first_attempts, limits.target)[: limits.batches_per_sync]
+    # A batch for each saves bisecting a shared one again.
+    batches += [(group,) for group in rejected[:MAX_RETRIES_PER_SYNC]]
+    # One sync may not get to try each of these alone. In a new order, the next one tries others.
+    suspected.sort(key=lambda _: system.uniform(0.0, 1.0))
+    batches += _pack(suspected, limits.target)[: limits.batches_per_sync]
+    return batches + _separate_interrupted(interrupted, limits)
+
+
+def _separate_interrupted(groups_by_count: dict[int, list[Group]], limits: BatchLimits) -> list[Batch]:
+    """Bisect requests with an unknown outcome, in case one change makes the service fail.
+
+    Such a failure ends the sync, so each sync takes one step. The part that was not sent then has the lower count.
+    """
+    batches: list[Batch] = []
+    for _, groups in sorted(groups_by_count.items()):
+        for batch in _pack(groups, limits.target)[: limits.batches_per_sync]:
+            batches += _split_by_kind(batch) or _halve(batch)
+    return batches
+
+
+def _halve(batch: Batch) -> list[Batch]:
+    middle = len(batch) // 2
+    return [half for half in (batch[:middle], batch[middle:]) if half]
+
+
+def _split_by_kind(batch: Batch) -> list[Batch]:
+    """Divide a batch between namespaces or record types. Return no parts if it has only one of each.
+
+    Refused changes tend to share one of the two, so this frees the others in a few requests, however many are refused.
+    """
+    namespaces = [group[0].key.namespace for group in batch]
+    types = [str(group[0].item.source.type) for group in batch]
+    mixed = [labels for labels in (namespaces, types) if len(set(labels)) > 1]
+    if not mixed:
+        return []
+    labels = min(mixed, key=lambda each: len(set(each)))
+    distinct = list(dict.fromkeys(labels))
+    first_labels = set(distinct[: len(distinct) // 2])
+    first = tuple(group for group, label in zip(batch, labels, strict=True) if label in first_labels)
+    second = tuple(group for group, label in zip(batch, labels, strict=True) if label not in first_labels)
+    return [first, second]
 
 
 def plans_of(batches: Iterable[Batch]) -> list[Plan]:
@@ -72,12 +146,14 @@ class Submission:
     Attributes:
         failure: The error that ended the submission early.
         interrupted: The RecordSets in the request that failed with it.
+        possibly_applied: The RecordSets in a partly applied request that were not sent again.
     """
 
     accepted: dict[ObjectKey, Receipt] = field(default_factory=dict)
     rejected: dict[ObjectKey, ChangeRejectedError] = field(default_factory=dict)
     failure: ProviderError | None = None
     interrupted: set[ObjectKey] = field(default_factory=set)
+    possibly_applied: set[ObjectKey] = field(default_factory=set)
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,13 +164,56 @@ class _QuotaLimit:
     error: ChangeRejectedError
 
 
+class _Search:
+    """The batches that remain to be sent, as refusals divide them."""
+
+    def __init__(self, batches: Sequence[Batch]) -> None:
+        self._batches = deque(batches)
+        # These go last, so that one tenant's many refused changes cannot use up the requests before the others' turn.
+        self._halves: list[Batch] = []
+        self._refusals: list[Rejection] = []
+        self._has_isolated = False
+        self.unresolved: dict[ObjectKey, ChangeRejectedError] = {}
+        """The last refusal of each RecordSet that has not been sent again in a smaller batch."""
+
+    def next_batch(self) -> Batch | None:
+        """Return the next batch, or None if there is none or too many were refused."""
+        if self.may_refuse_everything:
+            return None
+        # Without an isolated change, the next sync would only repeat this one.
+        if len(self._refusals) >= MAX_REFUSALS_PER_SYNC and self._has_isolated:
+            return None
+        if self._batches:
+            return self._batches.popleft()
+        return self._halves.pop() if self._halves else None
+
+    @property
+    def may_refuse_everything(self) -> bool:
+        return self._refusals.count(Rejection.UNSPECIFIC) >= MAX_UNSPECIFIC_REFUSALS_PER_SYNC
+
+    def record_refusal(self, batch: Batch, rejection: ChangeRejectedError) -> None:
+        self._refusals.append(rejection.kind)
+        if len(batch) == 1:
+            self._has_isolated = True
+            return
+        self.unresolved.update({plan.key: rejection for plan in plans_of([batch])})
+        if parts := _split_by_kind(batch):
+            self._batches += parts
+        else:
+            self._halves += reversed(_halve(batch))
+
+    def record_attempt(self, batch: Batch) -> None:
+        for plan in plans_of([batch]):
+            self.unresolved.pop(plan.key, None)
+
+
 async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -> Submission:
     """Send batches until one fails for a reason that is not its own. Errors are returned, to keep partial progress."""
     submission = Submission()
     quota: _QuotaLimit | None = None
-    queue = deque(batches)
-    while queue:
-        batch = queue.popleft()
+    search = _Search(batches)
+    while (batch := search.next_batch()) is not None:
+        search.record_attempt(batch)
         if quota is not None:
             batch = _reject_over_quota(batch, quota, submission)
         if not batch:
@@ -103,21 +222,36 @@ async def submit(backend: Backend, zone: RemoteZone, batches: Sequence[Batch]) -
         keys = [change.item.key for change in changes]
         try:
             receipt = await backend.apply(zone, changes)
-        except ChangeRejectedError as rejection:
+        except ProviderError as error:
+            rejection = as_rejection(error)
+            if rejection is None:
+                submission.failure = error
+                submission.interrupted = set(keys)
+                break
+            search.record_refusal(batch, rejection)
             if len(batch) > 1:
-                middle = len(batch) // 2
-                queue.extendleft((batch[middle:], batch[:middle]))
                 continue
             submission.rejected.update(dict.fromkeys(keys, rejection))
             if rejection.kind is Rejection.QUOTA and _growth(batch) > 0:
                 quota = _QuotaLimit(_growth(batch), rejection)
-        except ProviderError as failure:
-            submission.failure = failure
-            submission.interrupted = set(keys)
-            break
         else:
             submission.accepted.update(dict.fromkeys(keys, receipt))
+    _record_unresolved(search, submission)
     return submission
+
+
+def _record_unresolved(search: _Search, submission: Submission) -> None:
+    """Record the changes that were refused only along with others.
+
+    If the service accepted any change, the next sync continues the search. Otherwise they all back off.
+    """
+    refuses_everything = search.may_refuse_everything and not submission.accepted
+    for key, rejection in search.unresolved.items():
+        if rejection.is_partial:
+            submission.possibly_applied.add(key)
+        if refuses_everything and rejection.kind is Rejection.UNSPECIFIC:
+            # The service's own message may be about another tenant's record.
+            submission.rejected[key] = ChangeRejectedError(rejection.kind, rejection.reason, ALL_REFUSED)
 
 
 def _reject_over_quota(batch: Batch, quota: _QuotaLimit, submission: Submission) -> Batch:

@@ -120,7 +120,7 @@ class Backend(Protocol):
         """
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
-        """Apply all changes or none. Deletions come first. Raises ChangeRejectedError if a change is at fault."""
+        """Apply all changes or none. Deletions come first. An error of the scope RECORD gets the batch narrowed down."""
 
     def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> OwnershipBackend:
         """Return the storage for ownership records. `listing` is current, and may replace its first request."""

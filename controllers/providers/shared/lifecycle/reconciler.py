@@ -16,10 +16,11 @@ from controllers.providers.shared.health.answer import without_checks
 from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.lifecycle.access import Access, resolve_access
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
-from controllers.providers.shared.lifecycle.errors import RequestDelayedError
+from controllers.providers.shared.lifecycle.errors import RequestDelayedError, Scope
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
+from controllers.providers.shared.lifecycle.record_set import SUBMITTED
 from controllers.providers.shared.lifecycle.steps import Report, Steps, ZoneMemory
 from controllers.providers.shared.lifecycle.store import SendPatches, StatusStore, read_saved_class, read_stored_zone
 from controllers.providers.shared.ownership import ZoneOwners
@@ -170,9 +171,15 @@ class Lifecycle:
             zone=str(key),
             kind=type(failure).__name__,
             reason=failure.reason.value,
+            scope=failure.scope.name.lower(),
         )
+        if any(result.condition is SUBMITTED for result in report.results.values()):
+            schedule.failures = 0  # Accepted changes must be confirmed soon, however long another has been failing.
         backoff_s = self._backoff.delay_s(schedule.failures)
         schedule.failures += 1
+        if failure.scope is Scope.OPERATION:
+            # Such a limit lasts long, and quick retries would take the account's requests from other zones.
+            backoff_s = max(backoff_s, self._provider.intervals.rejection_retry_s)
         return max(backoff_s, failure.retry_after_s)
 
     async def _remove_finalizers(self, view: ZoneUnitView) -> None:

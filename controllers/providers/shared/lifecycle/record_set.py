@@ -95,7 +95,7 @@ class RecordSetSyncer:
 
         results = {plan.key: _unsent_result(plan) for plan in plans}
         results |= await self._check_served(plans, results, tracker)
-        batches = select_batches(plans, self.zone.limits, self.backoff.has_failed)
+        batches = select_batches(plans, self.zone.limits, self.backoff.history_of)
         selected = plans_of(batches)
         await self._save_intents(selected, results, listing)
         submission = await submit(self.backend, self.zone, batches)
@@ -228,6 +228,11 @@ class RecordSetSyncer:
                 results[plan.key] = self._record_rejected(plan, submission.rejected[plan.key], listing)
             elif submission.failure is not None and plan.key in submission.interrupted:
                 results[plan.key] = _interrupted_result(plan, submission.failure, listing)
+                if submission.failure.outcome_unknown:
+                    self.backoff.record_interruption(_change_of(plan))
+            if plan.key in submission.possibly_applied:
+                result = results.get(plan.key, _unsent_result(plan))
+                results[plan.key] = replace(result, state=_sent_state(plan, listing))
         return results
 
     def _record_accepted(self, plan: Plan, receipt: Receipt, listing: Listing) -> Result:

@@ -289,7 +289,10 @@ class Steps:
         if isinstance(error, RequestDelayedError):
             raise error
         self._handle_failure(manager, error)
-        return replace(self._report_unobserved(error.condition, error.condition), failure=error)
+        zone_condition = error.condition
+        if zone_condition.reason is Reason.PROVIDER_CHANGE_DEFERRED:  # Admission allows it only for RecordSets.
+            zone_condition = replace(zone_condition, reason=Reason.PROVIDER_CHANGE_PENDING)
+        return replace(self._report_unobserved(zone_condition, error.condition), failure=error)
 
     def _handle_failure(self, manager: ZoneManager, error: ProviderError) -> None:
         manager.backend.on_failure(error)

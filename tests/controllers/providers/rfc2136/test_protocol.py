@@ -134,8 +134,8 @@ async def test_zone_is_missing_only_if_the_server_is_not_authoritative() -> None
     ("rcode", "kind", "reason"),
     [
         ("NXRRSET", Rejection.STALE, Reason.PROVIDER_CONFLICT),
-        ("REFUSED", Rejection.INVALID, Reason.PROVIDER_ACCESS_DENIED),
-        ("SERVFAIL", Rejection.INVALID, Reason.PROVIDER_INVALID_REQUEST),
+        ("REFUSED", Rejection.UNSPECIFIC, Reason.PROVIDER_ACCESS_DENIED),
+        ("SERVFAIL", Rejection.UNSPECIFIC, Reason.PROVIDER_INVALID_REQUEST),
     ],
 )
 async def test_rejected_update(rcode: str, kind: Rejection, reason: Reason) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from controllers.providers.route53.backend import LIMITS
 from controllers.providers.route53.codec import ApiChange, ChangeAction, RecordKey, build_record
-from controllers.providers.shared.lifecycle.batch import plans_of, select_batches
+from controllers.providers.shared.lifecycle.batch import History, plans_of, select_batches
 from controllers.providers.shared.lifecycle.model import Change
 from controllers.providers.shared.lifecycle.plan import Plan
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
@@ -25,7 +25,7 @@ def first_batch(changes: list[ApiChange]) -> list[ApiChange]:
     plans = [
         Plan(item, NO_RECORDS, change=Change(item, each, each.size)) for item, each in zip(items, changes, strict=True)
     ]
-    return [change_of(plan).request for plan in plans_of(select_batches(plans, LIMITS, lambda _: False)[:1])]
+    return [change_of(plan).request for plan in plans_of(select_batches(plans, LIMITS, lambda _: History())[:1])]
 
 
 @pytest.mark.parametrize(

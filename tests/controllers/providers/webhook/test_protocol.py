@@ -276,7 +276,7 @@ async def test_partly_applied_batch_is_sorted_out_by_listing() -> None:
     for batch in ([good, bad], [bad], [edit(OLD, None)]):
         with pytest.raises(ChangeRejectedError) as raised:
             await webhook.zone.write(batch)
-        assert raised.value.kind is Rejection.INVALID
+        assert raised.value.kind is Rejection.UNSPECIFIC
     await webhook.zone.write([good])
     assert len(webhook.writes) == 3
     webhook.applies = lambda each: True

@@ -9,9 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from controllers.api.condition import Reason
 from controllers.providers.shared.lifecycle import batch
-from controllers.providers.shared.lifecycle.batch import Batch, Submission, plans_of, select_batches, submit
-from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.batch import Batch, History, Submission, plans_of, select_batches, submit
+from controllers.providers.shared.lifecycle.errors import ChangeRejectedError, ProviderError, Rejection, Scope
 from controllers.providers.shared.lifecycle.model import BatchLimits, BatchSize, Change
 from controllers.providers.shared.lifecycle.plan import Plan, total_size
 from controllers.providers.shared.lifecycle.state import NO_RECORDS
@@ -38,7 +39,8 @@ def replacement() -> list[Plan]:
 
 def select(plans: Iterable[Plan], records: int = 1000, failed: Collection[str] = (), per_sync: int = 99) -> list[Batch]:
     target = BatchSize(records, 100)
-    return select_batches(plans, BatchLimits(target, target, "", per_sync), lambda key: key.name in failed)
+    limits = BatchLimits(target, target, "", per_sync)
+    return select_batches(plans, limits, lambda key: History(Rejection.INVALID if key.name in failed else None))
 
 
 def names(batches: Iterable[Batch]) -> list[list[str]]:
@@ -136,3 +138,70 @@ def test_failed_request_ends_the_submission_and_keeps_its_progress() -> None:
 
 def test_batches_are_limited_by_characters_too() -> None:
     assert names(select(creation(claim, characters=50) for claim in "abc")) == [["a", "b"], ["c"]]
+
+
+class DeniedError(ProviderError):
+    reason = Reason.PROVIDER_ACCESS_DENIED
+
+
+class RevokedError(DeniedError):
+    scope = Scope.ACCOUNT
+
+
+def creations(namespace: str, count: int) -> list[Plan]:
+    items = [a(f"{namespace}{number}", record_set_namespace=namespace) for number in range(count)]
+    return [Plan(each, NO_RECORDS, change=Change(each, None, BatchSize(1), ("192.0.2.1",))) for each in items]
+
+
+def refusing(plans: Iterable[Plan], error: ProviderError) -> FakeService:
+    return FakeService(rejections={each.key.name: error for each in plans})
+
+
+@pytest.mark.parametrize("position", [0, 500, 999])
+def test_one_forbidden_change_is_found_in_a_full_batch(position: int) -> None:
+    plans = creations("team", 1000)
+    submission = send(refusing([plans[position]], DeniedError("Denied.")), select(plans))
+    assert (set(submission.rejected), len(submission.accepted)) == ({plans[position].key}, 999)
+
+
+@pytest.mark.parametrize("error", [DeniedError("Denied."), INVALID])
+def test_many_refused_changes_do_not_hold_up_another_namespace(error: ProviderError) -> None:
+    guest, owner = creations("guest", 500), creations("owner", 2)
+    service = refusing(guest, error)
+    submission = send(service, select([*guest[:250], *owner, *guest[250:]]))
+    assert set(submission.accepted) == {each.key for each in owner}
+    assert len(service.batches) <= batch.MAX_REFUSALS_PER_SYNC + 1
+    assert 0 < len(submission.rejected) < len(guest)
+
+
+@pytest.mark.parametrize("namespaces", [1, 100])
+def test_revoked_permission_costs_a_bounded_number_of_requests(namespaces: int) -> None:
+    plans = [each for number in range(namespaces) for each in creations(f"team{number}-", 300 // namespaces)]
+    service = refusing(plans, DeniedError("Denied for another tenant's name."))
+    submission = send(service, select(plans))
+    assert (len(service.batches), len(submission.rejected)) == (batch.MAX_UNSPECIFIC_REFUSALS_PER_SYNC, 300)
+    sent_alone = {each[0] for each in service.batches if len(each) == 1}
+    assert {key.name for key, each in submission.rejected.items() if "tenant's" in each.message} == sent_alone
+
+
+def test_changes_that_were_all_refused_are_retried_together() -> None:
+    limits = BatchLimits(BatchSize(1000), BatchSize(1000), "")
+    assert len(select_batches(creations("team", 300), limits, lambda _: History(Rejection.UNSPECIFIC))) == 1
+
+
+def test_invalid_changes_of_many_namespaces_are_still_isolated() -> None:
+    plans = [each for number in range(200) for each in creations(f"team{number}-", 1)]
+    assert send(refusing(plans, INVALID), select(plans)).rejected
+
+
+def test_revoked_credentials_cost_one_request() -> None:
+    plans = creations("team", 300)
+    service = refusing(plans, RevokedError("Revoked."))
+    assert (send(service, select(plans)).rejected, len(service.batches)) == ({}, 1)
+
+
+@pytest.mark.parametrize("is_partial", [True, False])
+def test_changes_of_a_partly_applied_request_may_have_been_applied(is_partial: bool) -> None:
+    plans = creations("team", 100)
+    error = ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_INVALID_REQUEST, "Failed.", is_partial=is_partial)
+    assert bool(send(refusing(plans, error), select(plans)).possibly_applied) is is_partial
