@@ -90,14 +90,21 @@ def read_object(body: bytes, status: int, *, authenticating: bool = False) -> Ma
 
 def parse_api_errors(envelope: Mapping[str, Any]) -> list[ApiErrorDetail]:
     """Parse the `errors` field, skipping entries without a numeric code."""
-    errors = envelope.get("errors")
-    if not isinstance(errors, list):
+    errors = []
+    for entry in _error_entries(envelope.get("errors")):
+        causes = tuple(_parse_error(each) for each in _error_entries(entry.get("error_chain")))
+        errors.append(_parse_error(entry, causes))
+    return errors
+
+
+def _parse_error(entry: Mapping[str, Any], causes: tuple[ApiErrorDetail, ...] = ()) -> ApiErrorDetail:
+    return ApiErrorDetail(entry["code"], str(entry.get("message", "")), causes)
+
+
+def _error_entries(field: object) -> list[Mapping[str, Any]]:
+    if not isinstance(field, list):
         return []
-    return [
-        ApiErrorDetail(each["code"], str(each.get("message", "")))
-        for each in errors
-        if isinstance(each, Mapping) and isinstance(each.get("code"), int)
-    ]
+    return [each for each in field if isinstance(each, Mapping) and isinstance(each.get("code"), int)]
 
 
 def parse_envelope(body: bytes) -> Mapping[str, Any] | None:

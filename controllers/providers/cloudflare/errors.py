@@ -15,16 +15,18 @@ from controllers.api.condition import ConditionResult, Reason, condition_false
 from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError, Scope
 
 MAX_MESSAGE_CHARS: Final = 200
+MAX_CAUSES: Final = 2
 REJECTED: Final = "Cloudflare API rejected the request"
 _SECRET_LIKE: Final = re.compile(r"[A-Za-z0-9_\-+/=.]{30,}")
 
 
 @dataclass(frozen=True, slots=True)
 class ApiErrorDetail:
-    """An entry in the `errors` field of a response."""
+    """An entry in the `errors` field of a response. `causes` is its `error_chain`."""
 
     code: int
     message: str
+    causes: tuple[ApiErrorDetail, ...] = ()
 
 
 class CloudflareError(ProviderError):
@@ -158,9 +160,12 @@ def _is_invalid_token(status: int, code: int, *, authenticating: bool) -> bool:
 
 
 def format_api_error(status: int, errors: Sequence[ApiErrorDetail]) -> str:
-    """Format the HTTP status and the first error."""
-    detail = f", code {errors[0].code}: {sanitize_message(errors[0].message)}" if errors else ""
-    return f"{REJECTED}: HTTP {status}{detail}"
+    """Format the HTTP status, and the first error with its causes."""
+    if not errors:
+        return f"{REJECTED}: HTTP {status}"
+    details = (errors[0], *errors[0].causes[:MAX_CAUSES])
+    texts = [f"code {each.code}: {sanitize_message(each.message).rstrip('.')}" for each in details]
+    return f"{REJECTED}: HTTP {status}, {', caused by '.join(texts)}"
 
 
 def sanitize_message(text: str) -> str:

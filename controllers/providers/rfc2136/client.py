@@ -37,6 +37,11 @@ MAX_TRANSFER_BYTES: Final = 128 << 20
 T = TypeVar("T")
 _MAX_MESSAGE_BYTES: Final = 65535
 _FAILED_PREREQUISITES: Final = frozenset({dns.rcode.YXDOMAIN, dns.rcode.YXRRSET, dns.rcode.NXRRSET, dns.rcode.NXDOMAIN})
+_UPDATE_CAUSES: Final = {  # RFC 2136 section 2.2
+    dns.rcode.FORMERR: "It cannot interpret a record. Check that it supports the type, or see its log.",
+    dns.rcode.NOTIMP: "It does not support dynamic updates or this record type. See its log.",
+    dns.rcode.NOTZONE: "It considers the name to be outside the zone. Check its zones for a child of this one.",
+}
 
 
 class AccessDeniedError(ProviderError):
@@ -193,5 +198,6 @@ def _update_error(rcode: dns.rcode.Rcode, credential: str) -> ProviderError:
         # A policy can refuse single names and types, so the rest of the batch may succeed.
         message = f"The server refused the update. Allow {credential} to update this name and type, or see its log."
         return ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_ACCESS_DENIED, message)
-    message = f"The server returned {dns.rcode.to_text(rcode)} for the update. See its log."
+    cause = _UPDATE_CAUSES.get(rcode, "See its log.")
+    message = f"The server returned {dns.rcode.to_text(rcode)} for the update. {cause}"
     return ChangeRejectedError(Rejection.UNSPECIFIC, Reason.PROVIDER_INVALID_REQUEST, message)

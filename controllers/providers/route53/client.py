@@ -174,9 +174,9 @@ class Route53Api:
         batch = {"Comment": "dns-api", "Changes": [each.dump() for each in changes]}
         try:
             response = await self._call("change_resource_record_sets", HostedZoneId=zone_id, ChangeBatch=batch)
-        except InvalidInputError:
+        except InvalidInputError as error:
             # Report a batch rejection so that the caller isolates the invalid change.
-            raise BatchRejectedError(BatchErrorKind.INVALID_VALUE) from None
+            raise BatchRejectedError(BatchErrorKind.INVALID_VALUE, error.message) from None
         return strip_id_prefix(response["ChangeInfo"]["Id"])
 
     @_translate_parse_errors

@@ -113,8 +113,8 @@ class BatchErrorKind(Enum):
 class BatchRejectedError(RejectedError):
     """Route 53 rejected a batch and applied none of its changes."""
 
-    def __init__(self, kind: BatchErrorKind) -> None:
-        super().__init__(_BATCH_MESSAGES[kind])
+    def __init__(self, kind: BatchErrorKind, message: str | None = None) -> None:
+        super().__init__(message or _BATCH_MESSAGES[kind])
         self.kind = kind
         if kind not in {BatchErrorKind.QUOTA_EXCEEDED, BatchErrorKind.INVALID_VALUE, BatchErrorKind.NO_HEALTH_CHECK}:
             self.reason = Reason.PROVIDER_CHANGE_DEFERRED if kind is BatchErrorKind.STALE else Reason.PROVIDER_CONFLICT
@@ -170,7 +170,29 @@ _BATCH_ERROR_PATTERNS: Final = (
     ("conflicts with other", BatchErrorKind.TYPE_CONFLICT),
     ("conflicting RRSet", BatchErrorKind.TYPE_CONFLICT),
 )
+_ALIAS_FIX: Final = "Check the alias target's name and hosted zone ID in spec.options."
+_CAUSES: Final = (
+    (r"does not lie within the target zone", f"the alias target is not in the hosted zone given for it. {_ALIAS_FIX}"),
+    (r"that target was not found", f"the alias target does not exist with this type. Create it first. {_ALIAS_FIX}"),
+    (
+        r"more than \d+ (records|values)|less than or equal to 400\b|limit of 400\b",
+        "it has more values than one record set may have. Remove some, or use several names.",
+    ),
+    (r"limit of 32000\b", "its values exceed the 32,000 characters of one request. Shorten or remove some."),
+    (r"Duplicate Resource Record", "two of its values are the same. Remove one."),
+    (r"CharacterStringTooLong|TXTRDATATooLong", "a text value is too long. Shorten it."),
+    (r"DomainLabelTooLong|DomainNameTooLong", "a name or one of its labels is too long. Shorten it."),
+    (r"DomainLabelEmpty|DomainNameEmpty", "a name or one of its labels is empty. Correct the name."),
+    (r"is not permitted in zone", "the zone may not have this name or type. Change or delete the RecordSet."),
+    (
+        r"set with the same name and type (already )?exists",
+        "a record set with this name and type has another routing policy. Use one policy for all of them.",
+    ),
+    (r"Invalid Resource Record", "a value is not valid for the record type. Correct the value."),
+)
+"""Patterns in AWS's text about an invalid request, and our own words for each. The first match applies."""
 _QUOTA_EXCEEDED: Final = re.compile(r"\brecord(s| sets) limit of \d+ exceeded")
+_ERROR_CODE: Final = re.compile(r"[A-Za-z]{1,64}")
 _QUOTED: Final = re.compile(r"'.*'", re.DOTALL)
 """Matches the user input that AWS quotes in an error message."""
 _ACCESS_DENIED_CODES: Final = frozenset(
@@ -214,7 +236,7 @@ def classify_error(error: Exception) -> Route53Error | None:
     """Translate an SDK exception, or return None for any other exception."""
     match error:
         case ClientError():
-            return _classify_response(error.response)
+            return _classify_response(error.response, error.operation_name)
         case NoCredentialsError() | PartialCredentialsError() | CredentialRetrievalError():
             return CredentialUnavailableError("No AWS credentials were found in the controller's environment.")
         case ParamValidationError():
@@ -228,8 +250,9 @@ def classify_error(error: Exception) -> Route53Error | None:
     return None
 
 
-def _classify_response(response: Any) -> Route53Error:
+def _classify_response(response: Any, operation: str) -> Route53Error:
     code = str(response.get("Error", {}).get("Code", ""))
+    text = str(response.get("Error", {}).get("Message", ""))
     metadata = response.get("ResponseMetadata", {})
     status = int(metadata.get("HTTPStatusCode", 0))
     wait_s = parse_retry_after(metadata.get("HTTPHeaders", {}).get("retry-after"))
@@ -239,11 +262,12 @@ def _classify_response(response: Any) -> Route53Error:
     if code in _THROTTLE_CODES or status == 429:
         return AccountUnavailableError("AWS throttled the request; retrying.", retry_after_s=wait_s)
     if code == INVALID_BATCH_CODE:
-        return BatchRejectedError(_classify_batch_error(str(response["Error"].get("Message", ""))))
+        kind = _classify_batch_error(text)
+        return BatchRejectedError(kind, _explain_invalid(text) if kind is BatchErrorKind.INVALID_VALUE else None)
     if code == "NoSuchHealthCheck":
         return BatchRejectedError(BatchErrorKind.NO_HEALTH_CHECK)
     if code == "InvalidInput":
-        return InvalidInputError(_REJECTED)
+        return InvalidInputError(_explain_invalid(text) or _REJECTED)
     if code in {"NoSuchHostedZone", "NoSuchChange"}:
         return NotFoundError("The hosted zone or change was not found in Route 53.")
     if code == "HostedZoneAlreadyExists":
@@ -257,10 +281,29 @@ def _classify_response(response: Any) -> Route53Error:
     if code in _CREDENTIAL_CODES or status == 401:
         return InvalidCredentialsError("AWS did not accept the credentials. Check those of the Route53Identity.")
     if code in _ACCESS_DENIED_CODES or status == 403:
-        return AccessDeniedError("AWS denied the request. Check the IAM permissions of the Route53Identity.")
+        return AccessDeniedError(_explain_denial(operation))
     if status >= 500 or not 400 <= status < 500:
         return ServiceUnavailableError(SERVICE_FAILED, retry_after_s=wait_s, outcome_unknown=True)
+    if _ERROR_CODE.fullmatch(code):
+        return RejectedError(f"AWS rejected {operation} with the error {code}. Look it up in the API reference.")
     return RejectedError(_REJECTED)
+
+
+def _explain_invalid(text: str) -> str | None:
+    """Return the cause that AWS's text names, if it is a known one. The text's quoted values are the user's own."""
+    # AWS sometimes quotes its whole explanation, which then starts with this prefix.
+    unquoted = _QUOTED.sub("", text.replace("'FATAL problem", "FATAL problem"))
+    for pattern, cause in _CAUSES:
+        if re.search(pattern, unquoted):
+            return f"Route 53 rejected the request because {cause}"
+    return None
+
+
+def _explain_denial(operation: str) -> str:
+    message = f"AWS denied {operation}. Check the IAM permissions of the Route53Identity"
+    if operation == "ChangeResourceRecordSets":
+        return f"{message}, including conditions on record names, types and actions."
+    return f"{message}."
 
 
 def _classify_batch_error(text: str) -> BatchErrorKind:
