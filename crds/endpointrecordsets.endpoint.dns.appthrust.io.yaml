@@ -98,6 +98,9 @@ spec:
                         alias:
                           type: boolean
                           description: Whether to prefer an alias to a CNAME, on Route 53 and in hosted zones.
+                        aliasType:
+                          type: string
+                          description: A or AAAA, to create an alias of only that type. Defaults to both.
                         evaluateTargetHealth:
                           type: boolean
                           description: Whether a Route 53 alias checks the health of its target. Defaults to true.
@@ -207,6 +210,9 @@ spec:
                                   alias:
                                     type: boolean
                                     description: Replaces options.alias for this set.
+                                  aliasType:
+                                    type: string
+                                    description: Replaces options.aliasType for this set.
                                   evaluateTargetHealth:
                                     type: boolean
                                     description: Replaces options.evaluateTargetHealth for this set.

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from functools import cached_property
 from ipaddress import IPv4Address, ip_address
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, Literal
 
 import dns.name
 from pydantic import Field
@@ -132,6 +132,9 @@ class ProviderProperty(Model):
     value: Annotated[str, Field(max_length=512, description="Value, which is sent unchanged.")]
 
 
+AliasType = Literal["A", "AAAA"]
+
+
 class RoutingSet(Model):
     """Targets that form one member of a routing policy, like an endpoint with a set identifier in external-dns."""
 
@@ -156,6 +159,7 @@ class RoutingSet(Model):
     ] = None
     ttl: Ttl = None
     alias: Annotated[bool | None, Field(description="Replaces options.alias for this set.")] = None
+    alias_type: Annotated[AliasType | None, Field(description="Replaces options.aliasType for this set.")] = None
     evaluate_target_health: Annotated[
         bool | None, Field(description="Replaces options.evaluateTargetHealth for this set.")
     ] = None
@@ -174,7 +178,7 @@ class RoutingSet(Model):
 
     def member_fields(self) -> dict[str, Any]:
         """Return the fields that a member of a RecordSet's `options.routing` has too, apart from its answer."""
-        own = ("multivalue", "targets", "ttl", "alias", "evaluateTargetHealth")
+        own = ("multivalue", "targets", "ttl", "alias", "aliasType", "evaluateTargetHealth")
         return {name: value for name, value in self.dump().items() if name not in own}
 
 
@@ -214,6 +218,9 @@ class EndpointOptions(Model):
     alias: Annotated[
         bool | None, Field(description="Whether to prefer an alias to a CNAME, on Route 53 and in hosted zones.")
     ] = None
+    alias_type: Annotated[
+        AliasType | None, Field(description="A or AAAA, to create an alias of only that type. Defaults to both.")
+    ] = None
     evaluate_target_health: Annotated[
         bool | None, Field(description="Whether a Route 53 alias checks the health of its target. Defaults to true.")
     ] = None
@@ -226,6 +233,11 @@ class EndpointOptions(Model):
         EndpointRouting | None, Field(description="Health check and routing policy. A provider without them fails.")
     ] = None
 
+    @property
+    def alias_types(self) -> tuple[RecordType, ...]:
+        """The types of the RecordSets for a target that becomes an alias."""
+        return (RecordType(self.alias_type),) if self.alias_type else (RecordType.A, RecordType.AAAA)
+
     def for_targets(self, targets: tuple[EndpointTarget, ...]) -> EndpointOptions:
         """Return options whose routing sets keep these targets and settings when they are merged with others."""
         if self.routing is None or not self.routing.sets:
@@ -234,6 +246,7 @@ class EndpointOptions(Model):
             "targets": targets,
             "ttl": self.ttl,
             "alias": self.alias,
+            "alias_type": self.alias_type,
             "evaluate_target_health": self.evaluate_target_health,
         }
         sets = tuple(
@@ -253,6 +266,8 @@ def merge_options(options: Iterable[EndpointOptions]) -> EndpointOptions:
         return next(iter(unique), NO_OPTIONS)
     nested = ("providerSpecific", "routing")
     merged = dict(sorted(item for each in unique for item in each.dump().items() if item[0] not in nested))
+    if len({each.alias_type for each in unique}) > 1:
+        del merged["aliasType"]  # Between them, the sources ask for both types.
     # Properties can depend on each other, so one source's are used as a whole.
     lists = [each.provider_specific for each in unique if each.provider_specific]
     merged["providerSpecific"] = max(lists, key=lambda found: [(each.name, each.value) for each in found], default=None)

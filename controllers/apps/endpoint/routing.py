@@ -80,7 +80,9 @@ def has_own_options(sets: Sequence[RoutingSet]) -> bool:
 
 
 def _options_of(each: RoutingSet) -> EndpointOptions:
-    return EndpointOptions(ttl=each.ttl, alias=each.alias, evaluate_target_health=each.evaluate_target_health)
+    return EndpointOptions(
+        ttl=each.ttl, alias=each.alias, alias_type=each.alias_type, evaluate_target_health=each.evaluate_target_health
+    )
 
 
 def _common_policy(sets: Sequence[RoutingSet]) -> str:

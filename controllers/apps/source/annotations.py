@@ -46,6 +46,7 @@ MAX_LIST_ITEMS: Final = 4 * MAX_HOSTNAMES
 _UNCHANGED_NOTICE: Final = "Records are left unchanged until you correct or remove it."
 _WEBHOOK_PREFIX: Final = "webhook-"
 _CONFLICTING_PREFIXES: Final = "conflicts with the same setting under another prefix"
+_ALIAS_TYPES: Final = ("A", "AAAA")
 _ANNOTATION_ONLY: Final = "annotation-only"
 _DEFINED_ONLY: Final = "defined-hosts-only"
 _UNITS_S: Final = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
@@ -133,6 +134,15 @@ def _parse_bool(text: str) -> bool:
     return text[0] in "tT1"
 
 
+def _parse_alias(text: str) -> bool | str:
+    if text in _ALIAS_TYPES:
+        return text
+    try:
+        return _parse_bool(text)
+    except ValueError:
+        raise ValueError("must be true, false, A or AAAA") from None
+
+
 def _parse_hostname_source(text: str) -> str:
     if text.lower() not in {_ANNOTATION_ONLY, _DEFINED_ONLY}:
         raise ValueError(f"must be {_ANNOTATION_ONLY} or {_DEFINED_ONLY}")
@@ -147,7 +157,7 @@ _FIELDS: Final[Mapping[str, tuple[str, Callable[[str], Any]]]] = {
     "ingress-hostname-source": ("hostname_source", _parse_hostname_source),
     "gateway-hostname-source": ("hostname_source", _parse_hostname_source),
     "ttl": ("ttl", _parse_ttl),
-    "alias": ("alias", _parse_bool),
+    "alias": ("alias", _parse_alias),
     "aws-evaluate-target-health": ("evaluate_target_health", _parse_bool),
     "evaluate-target-health": ("evaluate_target_health", _parse_bool),
     "cloudflare-proxied": ("proxied", _parse_bool),
@@ -191,6 +201,8 @@ def parse_settings(settings: Iterable[tuple[str, str]], supported: Container[str
             else:
                 blockers.append(f"{quoted} {error}. {_UNCHANGED_NOTICE}")
     options = {name: values.pop(name) for name in EndpointOptions.model_fields if name in values}
+    if options.get("alias") in _ALIAS_TYPES:
+        options |= {"alias": True, "alias_type": options["alias"]}
     options["provider_specific"] = tuple(properties[name] for name in sorted(properties)) or None
     try:
         options["routing"] = take_routing(values)

@@ -50,7 +50,7 @@ from controllers.providers.shared.record_style import (
 from controllers.providers.shared.withdrawal import Evidence
 from zonemodel.hosted_zone import HostedZoneSpec, HostedZoneStatus
 from zonemodel.name import APEX, NAME_PATTERN
-from zonemodel.records import ALL_TYPES, CORE_TYPES, RecordType
+from zonemodel.records import ALL_TYPES, CORE_TYPES
 
 HOSTED_ZONE: Final = KindDefinition(
     HOSTED_ZONES,
@@ -81,9 +81,7 @@ def convert_endpoint(endpoint: ConversionInput) -> tuple[Fragment, ...] | Unconv
         return fragments
     ttl_s = requested.ttl or ENDPOINT_ALIAS_TTL_S
     options = Options(alias=AliasTarget(dns_name=fragments[0].cname.target)).dump()
-    return tuple(
-        Fragment(type=each, name=endpoint.name, ttl=ttl_s, options=options) for each in (RecordType.A, RecordType.AAAA)
-    )
+    return tuple(Fragment(type=each, name=endpoint.name, ttl=ttl_s, options=options) for each in requested.alias_types)
 
 
 ENDPOINT: Final = EndpointConversion(BINDING.provider, convert_endpoint, routing_policies=("weighted",))

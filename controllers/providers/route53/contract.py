@@ -69,7 +69,7 @@ from controllers.providers.shared.rules import RECORD_DELETION_RULE
 from zonemodel.field import FieldError, FieldErrorType, describe_value
 from zonemodel.model import Model
 from zonemodel.name import is_at_or_below
-from zonemodel.records import CORE_TYPES, RecordType
+from zonemodel.records import CORE_TYPES
 
 PARAMETERS_PATH: Final = "spec.parameters"
 MAX_TAGS: Final = 45
@@ -425,7 +425,7 @@ def convert_endpoint(request: ConversionInput) -> tuple[Fragment, ...] | Unconve
     # Route 53 does not allow health evaluation for CloudFront distributions.
     evaluate = options.evaluate_target_health is not False and zone_id != CLOUDFRONT_HOSTED_ZONE
     alias = {"alias": {"dnsName": f"{target}.", "hostedZoneID": zone_id, "evaluateTargetHealth": evaluate}}
-    return tuple(Fragment(type=each, name=request.name, options=alias) for each in (RecordType.A, RecordType.AAAA))
+    return tuple(Fragment(type=each, name=request.name, options=alias) for each in options.alias_types)
 
 
 ENDPOINT: Final = EndpointConversion(

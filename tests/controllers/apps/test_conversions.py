@@ -9,7 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from controllers.api.endpoint import ConversionInput, EndpointConversion, Fragment, Unconvertible
+from controllers.api.endpoint import ConversionInput, EndpointConversion, Fragment, Unconvertible, merge_options
+from controllers.apps.source.annotations import PREFIXES, parse_annotations
 from controllers.apps.source.gateway_plan import intersect_hostnames
 from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
@@ -201,3 +202,20 @@ def test_requested_ttl_is_adjusted_to_the_provider(
     found = conversion.convert(ConversionInput.model_validate(given))
     assert isinstance(found, tuple)
     assert {each.ttl for each in found} == {ttl}
+
+
+@pytest.mark.parametrize("conversion", [ROUTE53, HOSTED], ids=["route53", "hosted"])
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [("A", "A"), ("AAAA", "AAAA"), ("true", "A AAAA"), ("A AAAA", "A AAAA"), ("AAAA true", "A AAAA")],
+)
+def test_alias_annotations_select_the_types(conversion: EndpointConversion, values: str, expected: str) -> None:
+    sources = [parse_annotations({f"{PREFIXES[0]}alias": each}, {"alias"}) for each in values.split()]
+    given = {
+        **conversion_input("web.example.test").dump(),
+        "options": merge_options(each.options for each in sources).dump(),
+        "zone": {"domainName": "example.test", "id": "ZOWN"},
+    }
+    found = conversion.convert(ConversionInput.model_validate(given))
+    assert isinstance(found, tuple)
+    assert [each.type for each in found] == expected.split()
