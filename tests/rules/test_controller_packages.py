@@ -52,4 +52,5 @@ def test_route53_and_cloudflare_use_the_same_file_names() -> None:
         for name in ("route53", "cloudflare")
     )
     routing_policies = {Path("routing.py"), Path("record_group.py")}
-    assert route53 - routing_policies == cloudflare
+    aliases = {Path("alias.py")}  # At Cloudflare, an alias is an ordinary CNAME.
+    assert route53 - routing_policies - aliases == cloudflare

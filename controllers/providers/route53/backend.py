@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Final, cast
 
 from controllers.api.zone_unit import UnitZone
+from controllers.providers.route53.alias import order_by_target
 from controllers.providers.route53.client import HostedZone, Route53Api
 from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53Record, group_by_key
 from controllers.providers.route53.contract import (
@@ -151,6 +152,7 @@ class HostedZoneBackend(Backend):
         return Listing([record for records in observed.values() for record in records])
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
+        changes = order_by_target(changes, zone.id)
         try:
             change_id = await self.client.submit_batch(zone.id, [each for change in changes for each in change.request])
         except BatchRejectedError as error:

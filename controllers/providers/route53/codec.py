@@ -72,6 +72,8 @@ def _parse_escape(octets: bytes, offset: int) -> tuple[int, int]:
 
 MAX_VALUE_CHARS: Final = 4000
 """Limit on an encoded value ("ResourceRecord" in the Route 53 API Reference)."""
+MAX_VALUES: Final = 400
+"""Limit on the values of one record set ("Quotas" in the Route 53 Developer Guide)."""
 _STRING: Final = re.compile(r'"((?:[^"\\]|\\.)*)"\s*', re.DOTALL)
 _CAA: Final = re.compile(r'\s*([0-9]{1,3})\s+([A-Za-z0-9]+)\s+(?:"((?:[^"\\]|\\.)*)"|(\S+))\s*\Z', re.DOTALL)
 _ESCAPE: Final = re.compile(r"\\(?:([0-9]{3})|.)")
@@ -114,6 +116,7 @@ def format_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, .
     values = tuple(starmap(codec.format, enumerate(records)))
     if not values:
         raise ValueError(f"{body}: must have at least one value")
+    check_value_count(len(values), body)
     max_length = max(map(len, values))
     if max_length > MAX_VALUE_CHARS:
         raise ValueError(
@@ -121,6 +124,12 @@ def format_values(record_type: RecordType, bodies: RecordBodies) -> tuple[str, .
             f"including quotes and escapes, got {max_length}"
         )
     return values
+
+
+def check_value_count(count: int, path: str) -> None:
+    """Raise ValueError if one record set cannot have this many values."""
+    if count > MAX_VALUES:
+        raise ValueError(f"{path}: must have at most {MAX_VALUES} values on Route 53, got {count}")
 
 
 def parse_value(record_type: str, text: str) -> ParsedValue:

@@ -18,6 +18,7 @@ from controllers.providers.route53.codec import (
     Route53Record,
     build_alias_record,
     build_record,
+    check_value_count,
     parse_record,
 )
 from controllers.providers.route53.routing import (
@@ -29,12 +30,18 @@ from controllers.providers.route53.routing import (
     Route53Routing,
     SetMember,
 )
+from controllers.providers.shared.lifecycle.model import Item
 from zonemodel.records import RecordType
 
 HAS_ROUTING_POLICY: Final = (
     "The existing record sets with this name and type have a routing policy. Declare the same policy in "
     "spec.options.routing, or remove them."
 )
+
+
+def desired_sets(item: Item) -> tuple[Route53Record, ...]:
+    """Return the record sets that an item stands for. An invalid item has none."""
+    return (item.desired,) if isinstance(item.desired, Route53Record) else item.desired or ()
 
 
 def build_group(
@@ -48,7 +55,7 @@ def build_group(
         values = member_values(source.type, member, () if member.alias else body, path)
         target = member.alias or (None if values else alias)
         _check_member(source.type, member, values, target, path)
-        plain = _build_alias(key, target, path) if target else _build_values(source, key, member, values)
+        plain = _build_alias(key, target, path) if target else _build_values(source, key, member, values, path)
         records.append(parse_record({**plain.raw, **_routing_fields(member)}))
         values_by_id.append((member.id, values))
     check_members(source.type, body, values_by_id, routing.path)
@@ -96,10 +103,13 @@ def _build_alias(key: RecordKey, alias: AliasTarget, path: str) -> Route53Record
         raise ValueError(f"{path}.alias.dnsName: {error}") from error
 
 
-def _build_values(source: UnitRecordSet, key: RecordKey, member: SetMember, values: Sequence[str]) -> Route53Record:
+def _build_values(
+    source: UnitRecordSet, key: RecordKey, member: SetMember, values: Sequence[str], path: str
+) -> Route53Record:
     ttl_s = (member.ttl if isinstance(member, MemberWithTtl) else None) or source.ttl
     if ttl_s is None:
         raise ValueError("ttl: is required unless every member is an alias")
+    check_value_count(len(values), path)
     return build_record(key, ttl_s, [CODECS[source.type].format(0, value) for value in values])
 
 
@@ -117,6 +127,8 @@ def find_group_conflict(
     desired: Sequence[Route53Record], others: Sequence[Route53Record], *, is_joining: bool
 ) -> str | None:
     """Return why Route 53 would not accept `desired` beside other writers' record sets, or None if it would."""
+    if not desired:
+        return None
     own = desired[0].policy
     if own is None:
         return HAS_ROUTING_POLICY

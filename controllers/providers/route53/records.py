@@ -7,6 +7,7 @@ from typing import Final
 
 from controllers.api.routing import ROUTING, parse_routing
 from controllers.api.zone_unit import UnitRecordSet
+from controllers.providers.route53.alias import AliasTargets
 from controllers.providers.route53.codec import (
     MAX_BATCH,
     Alias,
@@ -24,10 +25,10 @@ from controllers.providers.route53.codec import (
     value_to_member,
 )
 from controllers.providers.route53.contract import parse_alias_target
-from controllers.providers.route53.record_group import build_group, find_group_conflict
+from controllers.providers.route53.record_group import build_group, desired_sets, find_group_conflict
 from controllers.providers.route53.routing import Route53Routing
 from controllers.providers.shared.api import parse_adoption
-from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item
+from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member, MemberType
 from ownership.policy import Members
@@ -51,6 +52,10 @@ class Route53Records(Codec):
         match = parse_adoption(source.adoption)
         adoption = Adoption.from_match(match)
         return Item(source, name, record, adoption)
+
+    def resolve_targets(self, items: Sequence[Item], zone_id: str, listing: Listing) -> Sequence[Item]:
+        targets = AliasTargets(items, zone_id, listing)
+        return [targets.resolve(item) for item in items]
 
     def diff(self, item: Item, records: Sequence[Route53Record]) -> Change | None:
         desired = desired_sets(item)
@@ -112,11 +117,6 @@ class Route53Records(Codec):
     def keeps_targets(self, item: Item, records: Sequence[Route53Record]) -> bool:
         desired = {each.id: each for each in desired_sets(item)}
         return all(record.id in desired and _keeps_targets(desired[record.id], record) for record in records)
-
-
-def desired_sets(item: Item) -> tuple[Route53Record, ...]:
-    """Return the record sets that an item stands for. An invalid item has none."""
-    return (item.desired,) if isinstance(item.desired, Route53Record) else item.desired or ()
 
 
 def _upsert_key(record: Route53Record) -> object:
@@ -188,8 +188,5 @@ def _to_value_record(source: UnitRecordSet, key: RecordKey) -> Route53Record:
     record = build_record(key, source.ttl, values)
     size = ApiChange(ChangeAction.CREATE, record).size
     if not size.fits(MAX_BATCH):
-        raise ValueError(
-            f"{body}: must fit the Route 53 limit of 1,000 values and 32,000 characters, "
-            f"got {size.records} values and {size.characters} characters"
-        )
+        raise ValueError(f"{body}: must fit the Route 53 limit of 32,000 characters, got {size.characters}")
     return record

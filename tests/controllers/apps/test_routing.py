@@ -25,7 +25,8 @@ from controllers.providers.cloudflare.contract import ENDPOINT as CLOUDFLARE
 from controllers.providers.external.contract import ENDPOINT as EXTERNAL
 from controllers.providers.hosted.contract import ENDPOINT as HOSTED
 from controllers.providers.route53.contract import ENDPOINT as ROUTE53
-from controllers.providers.route53.records import Route53Records, desired_sets
+from controllers.providers.route53.record_group import desired_sets
+from controllers.providers.route53.records import Route53Records
 from tests.controllers.apps.test_sources import manifest
 from zonemodel.name import Fqdn
 
@@ -74,6 +75,12 @@ def test_sources_become_members_with_one_health_check() -> None:
         "healthCheck": {"protocol": "HTTPS", "path": "/up", "host": "www.z.test"},
         "backup": ["203.0.113.1"],
     }
+
+
+def test_each_set_keeps_its_alias_type() -> None:
+    ipv4, ipv6 = specs(ROUTE53, weighted("blue", ELB, alias="A"), weighted("green", ELB, alias="true"))
+    assert [each["id"] for each in ipv4["options"]["routing"]["weighted"]] == ["blue", "green"]
+    assert [each["id"] for each in ipv6["options"]["routing"]["weighted"]] == ["green"]
 
 
 def test_route_53_gets_aliases_and_the_ttl_of_each_set() -> None:

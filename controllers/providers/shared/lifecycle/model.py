@@ -50,6 +50,7 @@ class Item:
         desired: The records in the provider's form, or None if the item is invalid.
         error: Why the item is invalid, starting with a field path relative to spec.
         adjusted_ttl_s: The TTL that the service uses instead of that of `source`. `desired` then has it too.
+        obstacle: Why a valid item cannot be written yet, such as an alias target that does not exist.
     """
 
     source: UnitRecordSet
@@ -58,6 +59,7 @@ class Item:
     adoption: Adoption | None = None
     error: str = ""
     adjusted_ttl_s: int | None = None
+    obstacle: ConditionResult | None = None
 
     @property
     def key(self) -> ObjectKey:

@@ -151,12 +151,17 @@ class Planner:
 
     def block_unsafe(self, plans: Sequence[Plan]) -> list[Plan]:
         """Block the changes that the service would reject, or that would break a name that resolves."""
-        checked = [plan.block(self._too_large()) if self._exceeds_limit([plan]) else plan for plan in plans]
+        checked = [self._block_unsendable(plan) for plan in plans]
         if self.provider.checks_type_conflicts:
             checked = self._block_type_conflicts(checked)
         changing = [plan.item.source for plan in checked if plan.change is not None]
         dangling = find_dangling(changing, map(self._published, self.listing.records), self.domain)
         return [plan.block(DANGLING) if plan.key in dangling else plan for plan in checked]
+
+    def _block_unsendable(self, plan: Plan) -> Plan:
+        if plan.change is not None and plan.item.obstacle is not None:
+            return plan.block(plan.item.obstacle)
+        return plan.block(self._too_large()) if self._exceeds_limit([plan]) else plan
 
     def couple_replacements(self, plans: Sequence[Plan]) -> list[Plan]:
         """Make each replacement all or nothing: mark its changes as atomic, or cancel them if a member is blocked."""

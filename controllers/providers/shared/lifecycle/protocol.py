@@ -35,6 +35,10 @@ class Codec(Protocol):
     def convert(self, source: UnitRecordSet, domain: Fqdn) -> Item:
         """Validate and convert a ZoneUnit item. An invalid one is returned with its `error` set."""
 
+    def resolve_targets(self, items: Sequence[Item], zone_id: str, listing: Listing) -> Sequence[Item]:
+        """Return the items as far as the records at other names allow them, with an `obstacle` for those that must wait."""
+        return items
+
     def diff(self, item: Item, records: Sequence[Any]) -> Change | None:
         """Return the change that turns `records`, which may be empty, into the item's. None if they are equal."""
 

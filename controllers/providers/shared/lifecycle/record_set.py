@@ -150,6 +150,7 @@ class RecordSetSyncer:
         self, items: Sequence[Item], listing: Listing, tracker: OwnershipTracker | None, paused: ConditionResult | None
     ) -> list[Plan]:
         """Plan all items, block what must not be sent, and publish the ownership entries for the rest."""
+        items = self.provider.codec.resolve_targets(items, self.zone.id, listing)
         planner = Planner(self.provider, self.zone, self.domain, listing)
 
         def plan_with(recovered: Mapping[ObjectKey, tuple[str, ...]], kept_ids: frozenset[str]) -> list[Plan]:

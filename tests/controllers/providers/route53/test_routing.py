@@ -9,8 +9,8 @@ import pytest
 from controllers.api.group import RECORD_SETS
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.route53.codec import Route53Record
-from controllers.providers.route53.record_group import find_group_conflict
-from controllers.providers.route53.records import Route53Records, desired_sets
+from controllers.providers.route53.record_group import desired_sets, find_group_conflict
+from controllers.providers.route53.records import Route53Records
 from controllers.providers.route53.state import Route53Format
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.state import Intent, RecordSetState
