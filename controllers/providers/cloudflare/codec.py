@@ -208,6 +208,23 @@ def format_records(record_type: RecordType, bodies: RecordBodies) -> dict[bytes,
     return records
 
 
+MAX_RECORD_OCTETS: Final = 4096
+MAX_RECORD_SET_CHARS: Final = 8192
+
+
+def check_size(records: Mapping[bytes, RecordFields]) -> None:
+    """Raise ValueError if the records exceed a limit from "DNS record types" in Cloudflare's documentation.
+
+    Cloudflare does not say whether it counts quotes and headers. They are left out, so that it decides close cases.
+    """
+    largest = max(map(len, records))
+    if largest > MAX_RECORD_OCTETS:
+        raise ValueError(f"each value must be at most {MAX_RECORD_OCTETS} bytes on Cloudflare, got {largest}")
+    total = sum(min(len(value), len(fields.get("content", ""))) for value, fields in records.items())
+    if total > MAX_RECORD_SET_CHARS:
+        raise ValueError(f"must have at most {MAX_RECORD_SET_CHARS} characters in all on Cloudflare, got {total}")
+
+
 def member_to_value(member: Member) -> bytes | None:
     """Encode an ownership member as in `CloudflareRecord.values`, or return None if it is invalid."""
     try:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Final
 
+from controllers.api.condition import Reason, condition_false
 from controllers.api.zone_unit import UnitRecordSet
 from controllers.providers.cloudflare.codec import (
     AUTO_TTL,
     ApiChange,
     CloudflareRecord,
     RecordFields,
+    check_size,
     format_records,
     member_to_value,
     normalize_tag,
@@ -25,7 +27,7 @@ from controllers.providers.cloudflare.contract import (
     validate_options,
 )
 from controllers.providers.shared.api import parse_payload
-from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item
+from controllers.providers.shared.lifecycle.model import Adoption, BatchSize, Change, Item, Listing
 from controllers.providers.shared.lifecycle.protocol import Codec
 from ownership.member import Member
 from ownership.policy import Members
@@ -34,6 +36,9 @@ from zonemodel.records import RecordType, body_field
 
 _FINGERPRINT_DIGITS: Final = 16
 _ADDRESS_TYPES: Final = frozenset({RecordType.A, RecordType.AAAA})
+AWAITS_DELEGATION: Final = condition_false(
+    Reason.PROVIDER_CHANGE_DEFERRED, "Waiting for NS records at this name, which Cloudflare requires for DS records."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +103,7 @@ class CloudflareRecords(Codec):
         errors += [options] if isinstance(options, str) else validate_options(source, options)
         try:
             records = format_records(source.type, source)
+            check_size(records)
         except ValueError as error:
             errors.append(f"{body_field(source.type, source)}: {error}")
         if errors or isinstance(options, str):
@@ -112,6 +118,11 @@ class CloudflareRecords(Codec):
             tags=None if options.tags is None else tuple(sorted(map(normalize_tag, options.tags))),
         )
         return Item(source, name, desired, adoption)
+
+    def resolve_targets(self, items: Sequence[Item], zone_id: str, listing: Listing) -> Sequence[Item]:
+        return [
+            replace(item, obstacle=AWAITS_DELEGATION) if _lacks_delegation(item, listing) else item for item in items
+        ]
 
     def diff(self, item: Item, records: Sequence[CloudflareRecord]) -> Change | None:
         """Patch records where possible, so that a CNAME keeps its ID. A record whose type has drifted is replaced."""
@@ -165,6 +176,12 @@ class CloudflareRecords(Codec):
 
     def created_at(self, record: CloudflareRecord) -> datetime | None:
         return record.created
+
+
+def _lacks_delegation(item: Item, listing: Listing) -> bool:
+    if item.deleting or item.source.type is not RecordType.DS:
+        return False
+    return all(record.type != RecordType.NS for record in listing.at_name(item.name))
 
 
 def _best_match(

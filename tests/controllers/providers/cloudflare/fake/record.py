@@ -1,10 +1,13 @@
-"""Record validation and formatting of the fake, following Cloudflare's API reference."""
+"""Record validation and formatting of the fake, following Cloudflare's API reference.
+
+docs/development/cloud-fakes.md gives the source of each further rule.
+"""
 
 from __future__ import annotations
 
 import re
 from enum import Enum, auto
-from ipaddress import AddressValueError, IPv4Address, IPv6Address
+from ipaddress import AddressValueError, IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Any
 
 from kube.timestamp import utc_now
@@ -33,6 +36,23 @@ TYPES = ("A", "AAAA", "CNAME", "MX", "NS", "TXT", "CAA", "PTR", "OPENPGPKEY", *C
 PROXIABLE = ("A", "AAAA", "CNAME")
 MAX_COMMENT_CHARS = 100
 MAX_TAGS = 20
+MAX_RECORD_OCTETS = 4096
+MAX_RECORD_SET_CHARS = 8192
+UNPROXIABLE_NETWORKS = tuple(
+    map(
+        ip_network,
+        (
+            "10.0.0.0/8",
+            "172.16.0.0/12",
+            "192.168.0.0/16",
+            "127.0.0.0/8",
+            "169.254.0.0/16",
+            "100.64.0.0/10",
+            "1.1.1.1/32",
+            "fc00::/7",
+        ),
+    )
+)
 CHARACTER_STRING_OCTETS = 255
 WRITABLE = ("type", "name", "content", "ttl", "proxied", "comment", "tags", "priority", "data", "settings")
 _QUOTED = re.compile(r'"((?:[^"\\]|\\.)*)"')
@@ -72,12 +92,30 @@ def validate_record(body: Record, zone_name: str, *, tags_allowed: int) -> Recor
     proxied = bool(body.get("proxied", False))
     if proxied and kind not in PROXIABLE:
         raise ApiError(400, 9004, "This record type cannot be proxied.")
-    kept = {"type": kind, "name": name, "proxied": proxied, "proxiable": kind in PROXIABLE}
+    kept = {"type": kind, "name": name, "proxied": proxied}
     kept["ttl"] = 1 if proxied else _ttl(body.get("ttl", 1))
     kept["comment"] = _comment(body.get("comment"))
     kept["tags"] = _tags(body.get("tags") or [], tags_allowed)
     kept["settings"] = body.get("settings") or {}
-    return {**kept, **_content(str(kind), body)}
+    record = {**kept, **_content(str(kind), body)}
+    _check_content(record)
+    return {**record, "proxiable": _is_proxiable(record)}
+
+
+def _is_proxiable(record: Record) -> bool:
+    if record["type"] not in ("A", "AAAA"):
+        return record["type"] in PROXIABLE
+    return not any(ip_address(record["content"]) in each for each in UNPROXIABLE_NETWORKS)
+
+
+def _check_content(record: Record) -> None:
+    content = record["content"]
+    if record["proxied"] and not _is_proxiable(record):
+        raise ApiError(400, 9003, f"Target {content} is not allowed for a proxied record.")
+    if record["type"] == "CNAME" and content == record["name"]:
+        raise ApiError(400, 9039, "CNAME content cannot reference itself.")
+    if record["type"] == "TXT" and len(txt_octets(content)) > MAX_RECORD_OCTETS:
+        raise ApiError(400, 1004, f"The record exceeds {MAX_RECORD_OCTETS} bytes.")
 
 
 def _ttl(ttl: Any) -> int:
@@ -162,9 +200,12 @@ def _caa(data: Record) -> Record:
 def check_conflict(record: Record, others: list[Record]) -> None:
     """Raise ApiError if the record conflicts with another in the zone."""
     kind = record["type"]
-    for other in others:
-        if other["name"] != record["name"]:
-            continue
+    neighbors = [other for other in others if other["name"] == record["name"]]
+    if sum(len(each["content"]) for each in (record, *neighbors) if each["type"] == kind) > MAX_RECORD_SET_CHARS:
+        raise ApiError(400, 1004, f"The records of this name and type exceed {MAX_RECORD_SET_CHARS} characters.")
+    if kind == "DS" and all(other["type"] != "NS" for other in neighbors):
+        raise ApiError(400, 1004, "A DS record requires NS records with the same name.")
+    for other in neighbors:
         pair = {kind, other["type"]}
         if kind == "CNAME" and other["type"] in PROXIABLE:
             raise ADDRESS_OR_CNAME
