@@ -107,6 +107,7 @@ nav:
 - Development:
   - development/writing-a-provider.md
   - development/simulator.md
+  - development/cloud-fakes.md
   - development/real-kubernetes.md
   - development/real-pods.md
   - development/zone-store.md

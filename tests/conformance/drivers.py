@@ -6,7 +6,7 @@ import asyncio
 import re
 import socket
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, AsyncExitStack, contextmanager, suppress
 from dataclasses import replace
 from typing import Any
@@ -100,6 +100,18 @@ class Driver(ABC):
         """Return the manifests that the ZoneClasses need. Each is named after the provider."""
         return []
 
+    def choose_domain(self, unused: str) -> str:
+        """Return the domain for a test, which is the `unused` one unless the backend has only one zone."""
+        return unused
+
+    def required_adoption(self) -> Object | None:
+        """Return the `spec.adoption` that every Zone needs, if any."""
+        return None
+
+    def release_zone(self) -> None:
+        """Delete what a test has left in a zone that the next one uses too."""
+        return
+
     def prepare_zone(self, domain: str) -> None:
         """Create the zone if the provider only uses existing ones."""
         return
@@ -174,12 +186,7 @@ class Route53Driver(CloudDriver):
 
     def zones(self) -> Iterator[tuple[str, set[Record]]]:
         for zone in list(self._aws.route53.zones.values()):
-            records = {
-                (_from_octal(each["Name"]).rstrip("."), each["Type"], int(each["TTL"]), _from_octal(value["Value"]))
-                for each in (record_set.to_response() for record_set in zone.sorted())
-                for value in each["ResourceRecords"]
-            }
-            yield zone.name.rstrip("."), records
+            yield zone.name.rstrip("."), route53_records(each.to_response() for each in zone.sorted())
 
     def create_zone(self, domain: str) -> Object:
         request = {"Name": domain, "CallerReference": domain, "HostedZoneConfig": {}}
@@ -229,6 +236,16 @@ class Route53Driver(CloudDriver):
     def _zone(self, domain: str) -> HostedZone:
         (zone,) = (each for each in self._aws.route53.zones.values() if each.name == f"{domain}.")
         return zone
+
+
+def route53_records(record_sets: Iterable[Object]) -> set[Record]:
+    """Convert ResourceRecordSets. An alias becomes one record with its target and a TTL of 0."""
+    records = set()
+    for each in record_sets:
+        name = _from_octal(each["Name"]).rstrip(".")
+        values = [value["Value"] for value in each.get("ResourceRecords", ())] or [each["AliasTarget"]["DNSName"]]
+        records |= {(name, each["Type"], int(each.get("TTL", 0)), _from_octal(value)) for value in values}
+    return records
 
 
 def _from_octal(text: str) -> str:

@@ -26,6 +26,7 @@ from kube.errors import NotFound
 from kube.objects import ResourceRef
 from kube.transport import ClientConfig
 from standalone.up.config import SYSTEM_NAMESPACE
+from tests.conformance.accounts import selected_account
 from tests.conformance.drivers import (
     CloudflareDriver,
     Driver,
@@ -57,7 +58,7 @@ DRIVERS: tuple[type[Driver], ...] = (
     Rfc2136Driver,
     WebhookDriver,
 )
-EXISTING_ZONES = ("rfc2136", "webhook")
+EXISTING_ZONES: tuple[str, ...] = ("rfc2136", "webhook")
 """The providers that neither create nor delete zones."""
 CLOUDS = ("route53", "cloudflare")
 PROVIDERS = ("hosted", *CLOUDS)
@@ -73,6 +74,11 @@ REFS = {
 }
 IMMINENT_S = 0.3
 TIMEOUT_S = 60.0
+
+ACCOUNT = selected_account()
+if ACCOUNT is not None:
+    DRIVERS, EXISTING_ZONES = (ACCOUNT,), (ACCOUNT.name,)
+    TIMEOUT_S = 600.0  # One change can take a minute to reach all of Route 53's servers.
 
 
 class Harness:
@@ -135,14 +141,14 @@ class Harness:
             await self._wait_until_idle()
             return await self._reason(manifest, condition) == reason
 
-        self._run(wait_until(predicate, f"{key_of(manifest)} has {condition} reason {reason}"))
+        self._run(wait_until(predicate, f"{key_of(manifest)} has {condition} reason {reason}", TIMEOUT_S))
 
     def wait_until_deleted(self, manifest: Object) -> None:
         async def predicate() -> bool:
             await self._wait_until_idle()
             return await self._get(manifest) is None
 
-        self._run(wait_until(predicate, f"{key_of(manifest)} is deleted"))
+        self._run(wait_until(predicate, f"{key_of(manifest)} is deleted", TIMEOUT_S))
 
     def publish(self, *manifests: Object) -> None:
         self.apply(*manifests)
@@ -296,13 +302,19 @@ def start_harness(folder: Path) -> Iterator[Harness]:
 def _platform(harness: Harness) -> Iterator[Object]:
     for name in (PLATFORM, OWNER, INTRUDER):
         yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"team": name}}}
-    yield _named(cloudflare_world.secret(), PLATFORM, cloudflare_world.SECRET)
+    if ACCOUNT is None:
+        yield from _fake_credentials()
     for driver in harness.drivers.values():
         yield from (_named(each, PLATFORM, driver.name) for each in driver.credentials())
     for name in CLASSES:
+        yield from (zone_class(driver, name, name) for driver in harness.drivers.values())
+
+
+def _fake_credentials() -> Iterator[Object]:
+    yield _named(cloudflare_world.secret(), PLATFORM, cloudflare_world.SECRET)
+    for name in CLASSES:
         yield _named(route53_world.identity(), PLATFORM, name)
         yield _named(cloudflare_world.identity(), PLATFORM, name)
-        yield from (zone_class(driver, name, name) for driver in harness.drivers.values())
 
 
 def zone_class(driver: Driver, name: str, policy: str) -> Object:

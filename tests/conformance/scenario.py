@@ -17,13 +17,14 @@ class Scenario:
     def __init__(self, harness: Harness, driver: Driver) -> None:
         self.harness = harness
         self.driver = driver
-        self.domain = harness.new_domain()
+        self._unique_name = harness.new_domain()
+        self.domain = driver.choose_domain(self._unique_name)
         driver.prepare_zone(self.domain)
-        self.zone = zone(OWNER, driver.name, self.domain)
+        self.zone = zone(OWNER, driver.name, self.domain, adoption=driver.required_adoption())
 
     def use_class(self, policy: str = "delete", **parameters: object) -> Object:
         """Point the Zone at a ZoneClass of its own, and return that manifest without applying it."""
-        manifest = zone_class(self.driver, self.domain, policy)
+        manifest = zone_class(self.driver, self._unique_name, policy)
         manifest["spec"]["parameters"] |= parameters
         self.zone["spec"]["zoneClassRef"] = key_of(manifest)
         return manifest
@@ -87,7 +88,10 @@ class Scenario:
         owned = [
             each for each in self.harness.list_objects(RECORD_SETS) if each["spec"]["zoneRef"] == key_of(self.zone)
         ]
-        self.remove(*owned, self.zone)
+        try:
+            self.remove(*owned, self.zone)
+        finally:
+            self.driver.release_zone()
 
     def _converge(self, manifests: tuple[Object, ...], is_done: Callable[[Object | None], bool]) -> None:
         objects: list[Object | None] = []
