@@ -1,4 +1,4 @@
-"""Rate-limited Cloudflare API client. It translates errors and does not retry.
+"""Rate-limited Cloudflare API client. It translates errors, and never repeats a write.
 
 Responses are parsed from raw bytes because the SDK treats a missing `result` as an empty one.
 """
@@ -46,6 +46,7 @@ from controllers.providers.cloudflare.errors import (
     classify_error,
 )
 from controllers.providers.shared.lifecycle.errors import Scope
+from controllers.providers.shared.lifecycle.paging import repeat_throttled
 from controllers.runtime.metrics import provider_call
 from kube.ratelimit import RateLimiter, WaitTooLongError
 from kube.timestamp import parse_http_date, parse_retry_after, utc_now
@@ -282,7 +283,9 @@ class CloudflareClient:
         total, listed_at, number = 0, utc_now(), 0
         while number < MAX_PAGES:
             number += 1
-            response = await self._call(lambda number=number: fetch(number))  # type: ignore[misc]  # mypy cannot infer lambda defaults
+            request = functools.partial(self._call, functools.partial(fetch, number))
+            # Before the first page there is nothing to lose, so the reconcile can wait without occupying a worker.
+            response = await (request() if number == 1 else repeat_throttled(request, ThrottledError))
             page = read_page(_response_body(response), response.status_code)
             if number == 1:
                 total, listed_at = page.total_count, parse_http_date(response.headers.get("date", "")) or listed_at

@@ -1,4 +1,4 @@
-"""Rate-limited async Route 53 client. It does not retry and never returns a partial listing."""
+"""Rate-limited async Route 53 client. It never repeats a write, and never returns a partial listing."""
 
 from __future__ import annotations
 
@@ -32,6 +32,7 @@ from controllers.providers.route53.errors import (
 )
 from controllers.providers.route53.session import CredentialChain, SessionCache, translate_errors
 from controllers.providers.shared.lifecycle.errors import Scope
+from controllers.providers.shared.lifecycle.paging import repeat_throttled
 from controllers.runtime.metrics import provider_call
 from kube.fencing import assert_leading
 from kube.ratelimit import RateLimiter
@@ -39,7 +40,7 @@ from kube.ratelimit import RateLimiter
 if TYPE_CHECKING:
     from mypy_boto3_route53.type_defs import HostedZoneTypeDef
 
-RECORDS_PER_PAGE: Final = "300"
+RECORDS_PER_PAGE: Final = 300
 ZONES_PER_PAGE: Final = "100"
 MAX_TAGS_PER_CALL: Final = 10
 INVALID_RESPONSE: Final = "Route 53 returned a malformed response; retrying."
@@ -144,12 +145,7 @@ class Route53Api:
         guard = _PaginationGuard("record sets")
         while True:
             guard.visit(cursor)
-            response = await self._call(
-                "list_resource_record_sets",
-                HostedZoneId=zone_id,
-                MaxItems=RECORDS_PER_PAGE,
-                **cursor,
-            )
+            response = await self._get_page(zone_id, RECORDS_PER_PAGE, cursor)
             records += map(parse_record, response["ResourceRecordSets"])
             if not response["IsTruncated"]:
                 return group_by_key(records)
@@ -158,13 +154,8 @@ class Route53Api:
     @_translate_parse_errors
     async def get_records(self, zone_id: str, key: RecordKey) -> tuple[Route53Record, ...]:
         """Return the record sets with one name and type. A routing policy allows more than one."""
-        response = await self._call(
-            "list_resource_record_sets",
-            HostedZoneId=zone_id,
-            StartRecordName=format_name(key.name),
-            StartRecordType=key.type,
-            MaxItems=RECORDS_PER_PAGE,
-        )
+        cursor = {"StartRecordName": format_name(key.name), "StartRecordType": key.type}
+        response = await self._get_page(zone_id, RECORDS_PER_PAGE, cursor)
         records = (parse_record(each) for each in response["ResourceRecordSets"])
         return tuple(itertools.takewhile(lambda record: record.key == key, records))
 
@@ -194,6 +185,13 @@ class Route53Api:
                 ResourceId=zone_id,
                 AddTags=pairs[offset : offset + MAX_TAGS_PER_CALL],
             )
+
+    async def _get_page(self, zone_id: str, max_items: int, cursor: Mapping[str, str]) -> Any:
+        """Read a page of record sets. A throttled request is repeated, so that the earlier pages are not lost."""
+        request = functools.partial(
+            self._call, "list_resource_record_sets", HostedZoneId=zone_id, MaxItems=str(max_items), **cursor
+        )
+        return await repeat_throttled(request, ServiceUnavailableError)
 
     async def _call(self, operation: str, **params: Any) -> Any:
         """Wait for the rate limiter, then send the request from a worker thread."""
