@@ -2,6 +2,8 @@
 providers:
   route53:
     enabled: true
+    # Maximum requests per second for each AWS account. AWS allows 5 for all tools together. Drift checks use up to a third.
+    requestsPerSecond: 3
     endpoint:
       conversionAPI:
         # Offer the conversion of endpoints to records as an APIService. Sources work without it. While no manager is ready, an
@@ -10,6 +12,8 @@ providers:
   cloudflare:
     # Enable the Cloudflare provider. This lets the manager get Secrets by name in all namespaces.
     enabled: true
+    # Average requests per second for each account. Cloudflare allows 4 for all tools together. Drift checks use up to a third.
+    requestsPerSecond: 2
     endpoint:
       conversionAPI:
         enabled: true

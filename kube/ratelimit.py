@@ -144,7 +144,7 @@ class KeyedRateLimiter:
     """An independent `RateLimiter` per key. Idle limiters that no caller holds are evicted to bound memory."""
 
     def __init__(self, policy: RateLimitPolicy, clock: Callable[[], float] = system.monotonic) -> None:
-        self._policy = policy
+        self.policy = policy
         self._clock = clock
         self._limiters: WeakValueDictionary[Hashable, RateLimiter] = WeakValueDictionary()
         self._retained: set[RateLimiter] = set()
@@ -155,7 +155,7 @@ class KeyedRateLimiter:
         if limiter is None:
             if len(self._retained) >= PRUNE_THRESHOLD:
                 self._retained = {each for each in self._retained if not each.idle}
-            limiter = self._limiters[key] = RateLimiter(self._policy, self._clock)
+            limiter = self._limiters[key] = RateLimiter(self.policy, self._clock)
         self._retained.add(limiter)
         return limiter
 

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
 from types import TracebackType
 from typing import Final
 
@@ -135,9 +137,30 @@ AUDIT_FINDINGS: Final = Gauge(
 SUCCESS_CODE: Final = "ok"
 
 
+@dataclass(slots=True)
+class CallCount:
+    total: int = 0
+
+
+_CALL_COUNT: Final[ContextVar[CallCount | None]] = ContextVar("provider_call_count", default=None)
+
+
+@contextmanager
+def count_provider_calls() -> Iterator[CallCount]:
+    """Count the provider requests that the current task, and the tasks that it starts, send within the block."""
+    count = CallCount()
+    token = _CALL_COUNT.set(count)
+    try:
+        yield count
+    finally:
+        _CALL_COUNT.reset(token)
+
+
 @contextmanager
 def provider_call(provider: str) -> Iterator[None]:
     """Count a provider request. The `code` label is `ok` or the exception's class name."""
+    if (count := _CALL_COUNT.get()) is not None:
+        count.total += 1
     code = SUCCESS_CODE
     try:
         yield

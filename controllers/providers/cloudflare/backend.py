@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitZone
+from controllers.providers.cloudflare.client import RecordListing
 from controllers.providers.cloudflare.codec import FULL_ZONE_TYPE, CloudflareRecord, CloudflareZone, merge_changes
+from controllers.providers.cloudflare.config import CloudflareConfig
 from controllers.providers.cloudflare.contract import Parameters, evaluate_parameters, parse_adopted_zone_id
 from controllers.providers.cloudflare.errors import (
     AlreadyExistsError,
@@ -40,7 +42,7 @@ from controllers.providers.shared.lifecycle.model import (
     ZoneSearch,
 )
 from controllers.providers.shared.lifecycle.plan import MAX_CLOCK_SKEW
-from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities, Intervals
+from controllers.providers.shared.lifecycle.protocol import ApiProvider, Backend, Identities
 from kube.objects import ObjectKey
 from kube.text import pluralize
 from kube.timestamp import format_micro_time, parse_time
@@ -58,9 +60,10 @@ MOVED: Final = "moved"
 
 
 def describe_provider(
-    get_identity: Callable[[ObjectKey], CloudflareIdentity | None], accounts: AccountRegistry, intervals: Intervals
+    get_identity: Callable[[ObjectKey], CloudflareIdentity | None], accounts: AccountRegistry, config: CloudflareConfig
 ) -> ApiProvider:
     """Describe Cloudflare to the lifecycle."""
+    intervals = config.intervals
 
     def credentials(identity: CloudflareIdentity) -> tuple[ObjectKey, Account] | None:
         account = accounts.get(identity.key)
@@ -83,6 +86,8 @@ def describe_provider(
         zone_adoption_field="spec.adoption.zoneID",
         record_adoption_field="spec.adoption.recordIDs",
         mismatch_reason=Reason.PROVIDER_CONFLICT,
+        requests_per_s=config.rate_limit.rate_per_s,
+        records_per_page=config.address.records_per_page,
     )
 
 
@@ -145,20 +150,27 @@ class ZoneBackend(Backend):
         return None
 
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
-        try:
+        with _translate_listing_errors():
             listing = await self.account.client.list_records(zone.id)
-            # Concurrent edits can hide a record between two pages.
-            to_look_up, unverified = _select_lookups(expected_ids, listing.records)
-            records = list(listing.records)
-            for record_id in to_look_up:
-                with suppress(NotFoundError):
-                    records.append(await self.account.client.get_record(zone.id, record_id))
-        except UnavailableError as error:
-            if not error.outcome_unknown:
-                raise
-            failure = ListingFailedError(error.message)
-            failure.retry_after_s = error.retry_after_s
-            raise failure from error
+            return await self._add_unlisted(zone, listing, expected_ids)
+
+    async def list_names(
+        self, zone: RemoteZone, names: Collection[str], expected_ids: Sequence[tuple[str, ...]]
+    ) -> Listing:
+        with _translate_listing_errors():
+            listings = [await self.account.client.list_name(zone.id, name) for name in sorted(names)]
+            records = tuple(record for listing in listings for record in listing.records)
+            return await self._add_unlisted(zone, RecordListing(records, listings[0].listed_at), expected_ids)
+
+    async def _add_unlisted(
+        self, zone: RemoteZone, listing: RecordListing, expected_ids: Sequence[tuple[str, ...]]
+    ) -> Listing:
+        """Look up missing records by ID. Concurrent edits can hide one between two pages, or give it another name."""
+        to_look_up, unverified = _select_lookups(expected_ids, listing.records)
+        records = list(listing.records)
+        for record_id in to_look_up:
+            with suppress(NotFoundError):
+                records.append(await self.account.client.get_record(zone.id, record_id))
         return Listing(records, listing.listed_at, unverified)
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
@@ -225,6 +237,18 @@ class ZoneBackend(Backend):
             if count:
                 message = f"{pluralize(count, f'{item.source.type} record')} of {item.name} {verb} at Cloudflare."
                 self.events.on_record_set(item.key, reason, message)
+
+
+@contextmanager
+def _translate_listing_errors() -> Iterator[None]:
+    try:
+        yield
+    except UnavailableError as error:
+        if not error.outcome_unknown:
+            raise
+        failure = ListingFailedError(error.message)
+        failure.retry_after_s = error.retry_after_s
+        raise failure from error
 
 
 def _select_lookups(

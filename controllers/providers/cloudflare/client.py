@@ -235,12 +235,21 @@ class CloudflareClient:
 
     async def list_records(self, zone_id: str) -> RecordListing:
         """List all records in a zone. Raises UnavailableError if the pages are incomplete or inconsistent."""
+        return await self._search(zone_id)
+
+    async def _search(self, zone_id: str, **filters: Any) -> RecordListing:
         items, listed_at = await self._paginate(
             lambda page: self._sdk.dns.records.with_raw_response.list(
-                zone_id=zone_id, page=page, per_page=self._per_page
+                zone_id=zone_id, page=page, per_page=self._per_page, **filters
             )
         )
         return RecordListing(parse_records(items), listed_at)
+
+    async def list_name(self, zone_id: str, name: str) -> RecordListing:
+        """List the records of all types at a name."""
+        listings = [await self._search(zone_id, name={"exact": each}) for each in name_variants(name)]
+        records = {record.id: record for listing in listings for record in listing.records if record.name == name}
+        return RecordListing(tuple(records.values()), listings[0].listed_at)
 
     async def get_record(self, zone_id: str, record_id: str) -> CloudflareRecord:
         """Fetch a record, or raise NotFoundError."""

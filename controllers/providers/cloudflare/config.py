@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -11,10 +12,22 @@ from kube.ratelimit import RateLimitPolicy
 
 GROUP: Final = "cloudflare.dns.appthrust.io"
 BINDING: Final = ProviderBinding.for_provider(GROUP)
-DEFAULT_RATE_LIMIT: Final = RateLimitPolicy(rate_per_s=3.5, burst=150, max_wait_s=5.0, pause_s=10.0)
-"""Stays within Cloudflare's limit of 1,200 requests per five minutes."""
+REQUESTS_PER_S: Final = 2.0
+"""With the burst, this takes at most 720 of the 1,200 requests per five minutes that all tools of a user share."""
+BURST_S: Final = 60.0
+MAX_WAITING_REQUESTS: Final = 10
 RECORDS_PER_PAGE: Final = 5000
 """The maximum page size. Pages are not a consistent snapshot, so fewer pages mean fewer missed records."""
+
+
+def rate_limit(requests_per_s: float) -> RateLimitPolicy:
+    """Return the policy for an average rate."""
+    # At a low rate, a fixed limit on the wait would end every reconcile at its second request.
+    max_wait_s = max(5.0, MAX_WAITING_REQUESTS / requests_per_s)
+    return RateLimitPolicy(requests_per_s, math.ceil(requests_per_s * BURST_S), max_wait_s, pause_s=10.0)
+
+
+DEFAULT_RATE_LIMIT: Final = rate_limit(REQUESTS_PER_S)
 
 
 @dataclass(frozen=True, slots=True)

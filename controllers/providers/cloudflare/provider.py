@@ -28,7 +28,7 @@ async def lead(
     """Set up the provider's controllers for one leadership term."""
     client, context = manager.client, manager.for_controllers(config.binding)
     accounts = AccountRegistry()
-    provider = describe_provider(informers.identities.get, accounts, config.intervals)
+    provider = describe_provider(informers.identities.get, accounts, config)
     try:
         with closing(Watches()) as watches:
             controllers = (

@@ -6,13 +6,14 @@ from functools import partial
 from typing import Final
 
 from controllers.api.group import SECRETS
-from controllers.providers.cloudflare.config import BINDING, ApiEndpoint, CloudflareConfig
+from controllers.providers.cloudflare.config import BINDING, REQUESTS_PER_S, ApiEndpoint, CloudflareConfig, rate_limit
 from controllers.providers.cloudflare.contract import ENDPOINT, RECORD_STYLE, provider_manifest
 from controllers.providers.cloudflare.identity.resource import CLOUDFLARE_IDENTITIES, IDENTITY_CONDITIONS
 from controllers.providers.cloudflare.webhook import KINDS
 from controllers.providers.registration import (
     AttachedProvider,
     EnabledProvider,
+    FlagError,
     IdentityKind,
     ProviderContext,
     ProviderFlag,
@@ -34,7 +35,11 @@ def _attach(config: CloudflareConfig, context: ProviderContext) -> AttachedProvi
 
 def _configure(options: ProviderOptions) -> EnabledProvider:
     url = str(options.flags.get("api_url", "")) or None
-    return enable_cloudflare(CloudflareConfig(binding=options.binding, address=ApiEndpoint(url)))
+    requests_per_s = float(options.flags.get("requests_per_second", REQUESTS_PER_S))
+    if not 0 < requests_per_s < float("inf"):
+        raise FlagError("requests_per_second", f"must be a number greater than 0, got {requests_per_s:g}")
+    config = CloudflareConfig(binding=options.binding, address=ApiEndpoint(url), rate_limit=rate_limit(requests_per_s))
+    return enable_cloudflare(config)
 
 
 CLOUDFLARE: Final = ProviderRegistration(
@@ -50,7 +55,14 @@ CLOUDFLARE: Final = ProviderRegistration(
     egress_ports=(443,),
     zone_adoption_key="zoneID",
     records=RECORD_STYLE,
-    flags=(ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),),
+    flags=(
+        ProviderFlag("api_url", "", "Override the base URL of the Cloudflare API."),
+        ProviderFlag(
+            "requests_per_second",
+            REQUESTS_PER_S,
+            "Average Cloudflare requests per second for each account. Drift checks use up to a third.",
+        ),
+    ),
     enabled=True,
     libraries=("cloudflare",),
 )

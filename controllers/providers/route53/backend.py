@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Executor
 from dataclasses import dataclass
 from typing import Final, cast
 
 from controllers.api.zone_unit import UnitZone
 from controllers.providers.route53.alias import order_by_target
-from controllers.providers.route53.client import HostedZone, Route53Api
+from controllers.providers.route53.client import RECORDS_PER_PAGE, HostedZone, Route53Api
 from controllers.providers.route53.codec import MAX_BATCH, ChangeAction, Route53Record, group_by_key
 from controllers.providers.route53.contract import (
     Parameters,
@@ -77,6 +77,8 @@ def describe_provider(
         record_adoption_field="spec.adoption.enabled",
         unsaved_parameters=frozenset({"tags"}),
         caches_zone=True,  # an account may send only five requests per second
+        requests_per_s=limiters.policy.rate_per_s,
+        records_per_page=RECORDS_PER_PAGE,
         checks_type_conflicts=False,
         routing=Route53Routing,
     )
@@ -150,6 +152,14 @@ class HostedZoneBackend(Backend):
     async def list_records(self, zone: RemoteZone, expected_ids: Sequence[tuple[str, ...]]) -> Listing:
         observed = await self.client.list_records(zone.id)
         return Listing([record for records in observed.values() for record in records])
+
+    async def list_names(
+        self, zone: RemoteZone, names: Collection[str], expected_ids: Sequence[tuple[str, ...]]
+    ) -> Listing:
+        records: list[Route53Record] = []
+        for name in sorted(names):
+            records += await self.client.list_name(zone.id, name)
+        return Listing(records)
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         changes = order_by_target(changes, zone.id)

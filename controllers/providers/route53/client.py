@@ -41,6 +41,8 @@ if TYPE_CHECKING:
     from mypy_boto3_route53.type_defs import HostedZoneTypeDef
 
 RECORDS_PER_PAGE: Final = 300
+RECORDS_PER_NAME: Final = 20
+"""The page size for one name. The rest of the page has other names, and is discarded."""
 ZONES_PER_PAGE: Final = "100"
 MAX_TAGS_PER_CALL: Final = 10
 INVALID_RESPONSE: Final = "Route 53 returned a malformed response; retrying."
@@ -149,6 +151,20 @@ class Route53Api:
             records += map(parse_record, response["ResourceRecordSets"])
             if not response["IsTruncated"]:
                 return group_by_key(records)
+            cursor = dict(_next_page_cursor(response))
+
+    @_translate_parse_errors
+    async def list_name(self, zone_id: str, name: str) -> list[Route53Record]:
+        """Return the record sets of all types at a name. A listing that starts there has them first."""
+        records: list[Route53Record] = []
+        cursor = {"StartRecordName": format_name(name)}
+        guard = _PaginationGuard("record sets")
+        while True:
+            guard.visit(cursor)
+            response = await self._get_page(zone_id, RECORDS_PER_NAME, cursor)
+            records += [each for each in map(parse_record, response["ResourceRecordSets"]) if each.name == name]
+            if not response["IsTruncated"] or parse_name(response["NextRecordName"]) != name:
+                return records
             cursor = dict(_next_page_cursor(response))
 
     @_translate_parse_errors

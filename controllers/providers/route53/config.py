@@ -11,8 +11,8 @@ from controllers.providers.shared.lifecycle import protocol
 GROUP: Final = "route53.dns.appthrust.io"
 PROVIDER_NAME: Final = GROUP
 
-REQUESTS_PER_S: Final = 5.0
-"""The per-account request limit (Route 53 Developer Guide, "Quotas")."""
+REQUESTS_PER_S: Final = 3.0
+"""All tools of an account share five requests per second (Route 53 Developer Guide, "Quotas")."""
 
 
 @dataclass(frozen=True, slots=True)

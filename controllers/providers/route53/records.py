@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Final
 
 from controllers.api.routing import ROUTING, parse_routing
@@ -104,6 +104,15 @@ class Route53Records(Codec):
     def desired_members(self, item: Item) -> Iterable[Member]:
         members = {member for each in desired_sets(item) for member in self.members(each, ())}
         return [member for member in members if member is not None]
+
+    def target_names(self, item: Item, zone_id: str) -> Collection[str]:
+        names = set[str]()
+        for record in desired_sets(item):
+            if isinstance(record.answer, Alias) and record.answer.hosted_zone_id == zone_id:
+                target = record.answer.dns_name
+                names.add(target)
+                names.add(f"*.{target.partition('.')[2]}")  # A wildcard may stand in for the target.
+        return names
 
     def unmanageable(self, record: Route53Record) -> str | None:
         return UNSUPPORTED_POLICY if record.routing_id is not None and record.policy is None else None

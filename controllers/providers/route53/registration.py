@@ -90,12 +90,14 @@ ROUTE53: Final = ProviderRegistration(
             "allowed_accounts", "", "Comma-separated AWS account IDs that identities may use. Empty allows all."
         ),
         ProviderFlag(
-            "requests_per_second", REQUESTS_PER_S, "Maximum Route 53 requests per second for each AWS account."
+            "requests_per_second",
+            REQUESTS_PER_S,
+            "Maximum Route 53 requests per second for each AWS account. Drift checks use up to a third.",
         ),
         ProviderFlag(
             "reobserve_seconds",
             DEFAULT_INTERVALS.resync_s,
-            "Seconds between drift checks of an unchanged hosted zone.",
+            "Minimum seconds between drift checks of a hosted zone.",
         ),
         ProviderFlag(
             "change_check_seconds",

@@ -38,7 +38,7 @@ def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedR
 
     `published` is read only if some CNAME replaces records, which is rare.
     """
-    candidates = _replacing_cnames(items, domain)
+    candidates = replacing_cnames(items, domain)
     if not candidates:
         return set()
 
@@ -59,7 +59,7 @@ def find_dangling(items: Sequence[UnitRecordSet], published: Iterable[PublishedR
     return dangling
 
 
-def _replacing_cnames(items: Sequence[UnitRecordSet], domain: Fqdn) -> list[UnitRecordSet]:
+def replacing_cnames(items: Sequence[UnitRecordSet], domain: Fqdn) -> list[UnitRecordSet]:
     """Return the CNAMEs that point into the zone from a name whose records are being deleted."""
     vacated_names = {item.name for item in items if item.deletion_requested}
     written = filter(_is_written, items)

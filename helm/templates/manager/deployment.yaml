@@ -14,6 +14,9 @@
 {{- range $name := keys .Values.providers | sortAlpha }}
 - --{{ $name }}-controller-enabled={{ has $name $enabled }}
 - --{{ $name }}-endpoint-conversion-enabled={{ has $name $converting }}
+{{- with (get $.Values.providers $name).requestsPerSecond }}
+- --{{ $name }}-requests-per-second={{ . }}
+{{- end }}
 {{- end }}
 {{- if ne (include "dns-api.fullname" .) "dns-api" }}
 - --hosted-server-service={{ include "dns-api.fullname" $ }}-server

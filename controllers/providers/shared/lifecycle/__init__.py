@@ -10,9 +10,11 @@ One reconcile runs through these modules:
 | Module | Step |
 |---|---|
 | `reconciler` | Skip an unchanged zone, and back off after a failure. |
+| `drift` | Make a drift check wait for its turn. |
 | `access` | Resolve the ZoneClass and identity. |
 | `steps` | Choose between syncing, only deleting and waiting. |
 | `zone` | Create, adopt or delete the zone. |
+| `selection` | Choose the names to read. |
 | `record_set` | List the records, then use the next four modules. |
 | `plan` | Compute each RecordSet's change. |
 | `ownership` | Check the changes against the zone's ownership records, and publish those first. |

@@ -85,6 +85,10 @@ class ChangeBackoff:
         key = change.item.key
         self._interruptions[key] = _Interruptions(change, self.history_of(key).interruptions + 1)
 
+    def awaits_room(self) -> bool:
+        """Return whether a change is retried when the zone's number of records changes."""
+        return any(each.kind is Rejection.QUOTA for each in self._failures.values())
+
     def was_altered(self, change: Change, condition: ConditionResult) -> bool:
         """Return whether the service answered the item's last request, recorded with `condition`, with other records.
 

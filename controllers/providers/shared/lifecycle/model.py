@@ -94,7 +94,7 @@ class RemoteRecord(Protocol):
 
 
 class Listing:
-    """All records of a zone.
+    """All records of a zone, or all at the names that a sync needs.
 
     Attributes:
         listed_at: The service's time, if its requests can take effect after they time out.

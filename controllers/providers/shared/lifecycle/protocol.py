@@ -5,7 +5,7 @@ Methods that have a body here are optional. See docs/development/writing-a-provi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Protocol
@@ -65,6 +65,10 @@ class Codec(Protocol):
         """Return the ownership members of a valid item. Raises FormatError."""
         return members_of(item.source.type, item.source)
 
+    def target_names(self, item: Item, zone_id: str) -> Collection[str]:
+        """Return the other names in the zone whose records decide how an item is written. They are read with its own."""
+        return ()
+
     def types_conflict(self, first: RecordType, second: RecordType) -> bool:
         """Return whether two different types cannot share a name."""
         return involves_cname(first, second)
@@ -122,6 +126,15 @@ class Backend(Protocol):
         `expected_ids` has the IDs of each terminating RecordSet. If listings can miss records, look those up too,
         because a record is forgotten once its deletion is reported as complete.
         """
+
+    async def list_names(
+        self, zone: RemoteZone, names: Collection[str], expected_ids: Sequence[tuple[str, ...]]
+    ) -> Listing:
+        """Like `list_records`, but only the records of all types at these names are needed.
+
+        It is called only if `ApiProvider.records_per_page` is set.
+        """
+        return await self.list_records(zone, expected_ids)
 
     async def apply(self, zone: RemoteZone, changes: Sequence[Change]) -> Receipt:
         """Apply all changes or none. Deletions come first. An error of the scope RECORD gets the batch narrowed down."""
@@ -209,7 +222,7 @@ class Intervals:
     """Requeue and retry intervals.
 
     Attributes:
-        resync_s: Time between drift checks of an unchanged zone.
+        resync_s: Time between drift checks of a zone, unless the account has too many zones for that.
         change_poll_s: Delay before checking whether a change has taken effect.
         rejection_retry_s: Initial delay before retrying a rejected change.
         retry_s: Initial backoff after a failed request. It doubles up to `max_retry_s`.
@@ -244,6 +257,8 @@ class ApiProvider:
         unsaved_parameters: Parameters that deletions do not need, and that are therefore not saved in the ZoneUnit.
         mismatch_reason: The reason to report if a zone that was not adopted stops matching its Zone.
         caches_zone: Read the zone itself once per resync instead of in every reconcile.
+        requests_per_s: The rate limit for an account, of which drift checks get a share. None if there is no limit.
+        records_per_page: The page size of a listing, if the backend implements `list_names`.
         checks_type_conflicts: Report conflicting types from the listing, instead of leaving that to the service.
         routing: The model of `options.routing`. The lifecycle implements `healthCheck` and `backup`, and the codec the rest.
     """
@@ -263,5 +278,7 @@ class ApiProvider:
     unsaved_parameters: frozenset[str] = frozenset()
     mismatch_reason: Reason = Reason.EXTERNAL_RESOURCE_MISMATCH
     caches_zone: bool = False
+    requests_per_s: float | None = None
+    records_per_page: int | None = None
     checks_type_conflicts: bool = True
     routing: type[Routing] = Routing

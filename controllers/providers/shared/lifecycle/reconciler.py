@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
@@ -16,11 +16,13 @@ from controllers.providers.shared.health.answer import without_checks
 from controllers.providers.shared.health.tracker import ItemCodec, ZoneHealth
 from controllers.providers.shared.lifecycle.access import Access, resolve_access
 from controllers.providers.shared.lifecycle.backoff import ChangeBackoff
-from controllers.providers.shared.lifecycle.errors import RequestDelayedError, Scope
+from controllers.providers.shared.lifecycle.drift import DriftCheck, DriftPacer
+from controllers.providers.shared.lifecycle.errors import ProviderError, RequestDelayedError, Scope
 from controllers.providers.shared.lifecycle.events import ZoneEvents
 from controllers.providers.shared.lifecycle.model import Item
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
 from controllers.providers.shared.lifecycle.record_set import SUBMITTED
+from controllers.providers.shared.lifecycle.selection import Baseline
 from controllers.providers.shared.lifecycle.steps import Report, Steps, ZoneMemory
 from controllers.providers.shared.lifecycle.store import SendPatches, StatusStore, read_saved_class, read_stored_zone
 from controllers.providers.shared.ownership import ZoneOwners
@@ -28,6 +30,7 @@ from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import StatusDelay
 from controllers.providers.shared.view import ItemCache, ZoneUnitPhase, ZoneUnitView, determine_phase, gather_zone_unit
 from controllers.runtime.controller import Requeue
+from controllers.runtime.metrics import count_provider_calls
 from kube import system
 from kube.fencing import fenced
 from kube.objects import ObjectKey
@@ -49,6 +52,9 @@ class _Schedule:
         due: Monotonic time in seconds.
         request: The last value of the reconcile-request annotation.
         identity: The identity that the zone uses, which its ZoneClass no longer tells once it is deleted.
+        access: What the last reconcile worked with. None before the first.
+        has_work: Something must be done that the status may not show, so the zone does not wait for a drift check.
+        health_revision: The revision of `health` that was last reported.
     """
 
     memory: ZoneMemory
@@ -58,6 +64,10 @@ class _Schedule:
     failures: int = 0
     request: str | None = None
     identity: ObjectKey | None = None
+    access: Access | None = None
+    has_work: bool = False
+    health_revision: int = 0
+    check: DriftCheck = field(default_factory=DriftCheck)
 
 
 class Lifecycle:
@@ -72,6 +82,7 @@ class Lifecycle:
         self._owners = ZoneOwners(context.informers, self._saved_zone_id)
         self._backoff = Backoff(intervals.retry_s, 2 * intervals.retry_s, intervals.max_retry_s)
         self._schedules: dict[ObjectKey, _Schedule] = {}
+        self._pacers: dict[str, DriftPacer] = {}
 
     def forget_unit(self, part: ObjectKey) -> None:
         """Drop the cached state of a deleted ZoneUnit."""
@@ -111,26 +122,95 @@ class Lifecycle:
             return Requeue(delay.retry_after_s)
 
     async def _run(self, view: ZoneUnitView, main: ZoneUnit, access: Access, schedule: _Schedule) -> Requeue | None:
-        schedule.inputs = None  # If this run fails, the next one must not be skipped as unchanged.
-        request = main.meta.annotations.get(RECONCILE_REQUEST)
-        if request != schedule.request:
-            schedule.request = request
-            schedule.memory.backoff.retry_now()
-
         steps = self._create_steps(view, main, access, schedule)
         health_revision = schedule.health.revision  # A change during the requests below needs another reconcile.
-        # Every call to a backend is among these steps, so no provider has to check the Lease itself.
-        report = await fenced(steps.finalize() if main.deleting else steps.sync())
+        self._notice_changes(steps, schedule)
+        pacer = self._get_pacer(steps)
+        is_idle = pacer is not None and not schedule.has_work and steps.is_settled()
+        if is_idle and schedule.inputs != self._inputs(view, access, health_revision):
+            # No record was edited, but the credentials may be new, for example. That can concern all zones at once.
+            schedule.check.due = min(schedule.check.due, self._context.now())
+        check_wait_s = schedule.check.wait_s(self._context.now(), pacer)
+        if is_idle and check_wait_s > 0:
+            return self._rest(view, access, schedule, check_wait_s)
+
+        # If this run fails, the next one must not be skipped as unchanged.
+        schedule.inputs = None
+        schedule.has_work = not is_idle
+        report = await self._take_steps(steps, schedule, checks_drift=check_wait_s <= 0)
         if report is None:  # Finalization is complete.
             await self._remove_finalizers(view)
             return None
         await steps.store.report(report.accepted, report.programmed, report.results)
         await self._send(self._reporter.finalize_drained(view.parts))
 
-        requeue = self._reporter.requeue_after(view.key, self._next_wait_s(view.key, report, schedule))
-        schedule.inputs = self._inputs(view, access, health_revision)
-        schedule.due = self._context.now() + requeue.after_s
-        return requeue
+        schedule.health_revision = health_revision
+        wait_s = self._plan_next_run(view.key, report, schedule, pacer)
+        return self._rest(view, access, schedule, self._reporter.requeue_after(view.key, wait_s).after_s)
+
+    def _notice_changes(self, steps: Steps, schedule: _Schedule) -> None:
+        """Take account of the changes that the ZoneUnit's generation does not show."""
+        memory = schedule.memory
+        request = steps.main.meta.annotations.get(RECONCILE_REQUEST)
+        if schedule.access is None:
+            # After a restart, the records are what the status says until the zone's turn comes.
+            memory.baseline = Baseline.from_status(steps.store) if steps.is_settled() else None
+        elif request != schedule.request:
+            memory.backoff.retry_now()
+            memory.baseline = None
+            schedule.has_work = True
+        elif steps.access != schedule.access:
+            memory.baseline = None
+        schedule.request = request
+        schedule.access = steps.access
+        if schedule.health.revision != schedule.health_revision:
+            schedule.has_work = True
+
+    def _get_pacer(self, steps: Steps) -> DriftPacer | None:
+        requests_per_s = self._provider.requests_per_s
+        if requests_per_s is None or (account_id := steps.account_id()) is None:
+            return None
+        return self._pacers.setdefault(account_id, DriftPacer(requests_per_s))
+
+    async def _take_steps(self, steps: Steps, schedule: _Schedule, *, checks_drift: bool) -> Report | None:
+        if checks_drift:
+            schedule.memory.baseline = None
+        with count_provider_calls() as calls:
+            try:
+                # Every call to a backend is among these steps, so no provider has to check the Lease itself.
+                return await fenced(steps.finalize() if steps.main.deleting else steps.sync())
+            finally:
+                if checks_drift:
+                    schedule.check.end_turn(calls.total)
+
+    def _plan_next_run(self, key: ObjectKey, report: Report, schedule: _Schedule, pacer: DriftPacer | None) -> float:
+        """Schedule the next drift check, and return the time until that or other work is due."""
+        now = self._context.now()
+        if any(result.condition is SUBMITTED for result in report.results.values()):
+            schedule.failures = 0  # Accepted changes must be confirmed soon, however long another has been failing.
+        if report.failure is not None:
+            backoff_s = self._backoff_s(key, report.failure, schedule)
+            if not schedule.has_work:
+                # After an outage, the repeated checks of all zones must not crowd out the edits that have piled up.
+                schedule.check.reschedule(now + backoff_s)
+            return backoff_s
+
+        schedule.failures = 0
+        schedule.has_work = bool(report.waits_s)
+        if not report.is_partial:
+            resync_s = self._provider.intervals.resync_s * system.uniform(1.0, 1.0 + RESYNC_JITTER)
+            schedule.check.reschedule(now + resync_s)
+        # A check that is overdue has to wait for a pending change, or has become due during this run.
+        check_wait_s = schedule.check.wait_s(now, pacer)
+        if check_wait_s <= 0:
+            check_wait_s = self._provider.intervals.change_poll_s
+        return min((check_wait_s, *report.waits_s))
+
+    def _rest(self, view: ZoneUnitView, access: Access, schedule: _Schedule, wait_s: float) -> Requeue:
+        """Skip the zone's reconciles for `wait_s`, unless their inputs change."""
+        schedule.inputs = self._inputs(view, access, schedule.health_revision)
+        schedule.due = self._context.now() + wait_s
+        return Requeue(wait_s)
 
     def _resolve_access(self, view: ZoneUnitView, schedule: _Schedule) -> Access:
         saved = read_saved_class(self._reporter.get_status(view.parts[0]))
@@ -159,12 +239,7 @@ class Lifecycle:
         request = view.parts[0].meta.annotations.get(RECONCILE_REQUEST)
         return parts, statuses, request, access, health_revision
 
-    def _next_wait_s(self, key: ObjectKey, report: Report, schedule: _Schedule) -> float:
-        failure = report.failure
-        if failure is None:
-            schedule.failures = 0
-            resync_s = self._provider.intervals.resync_s * system.uniform(1.0, 1.0 + RESYNC_JITTER)
-            return min((resync_s, *report.waits_s))
+    def _backoff_s(self, key: ObjectKey, failure: ProviderError, schedule: _Schedule) -> float:
         _log.warning(
             "Provider request failed",
             provider=self._provider.name,
@@ -173,8 +248,6 @@ class Lifecycle:
             reason=failure.reason.value,
             scope=failure.scope.name.lower(),
         )
-        if any(result.condition is SUBMITTED for result in report.results.values()):
-            schedule.failures = 0  # Accepted changes must be confirmed soon, however long another has been failing.
         backoff_s = self._backoff.delay_s(schedule.failures)
         schedule.failures += 1
         if failure.scope is Scope.OPERATION:

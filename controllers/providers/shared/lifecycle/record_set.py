@@ -5,7 +5,7 @@ A RecordSet is Programmed only when a listing shows its records, never because a
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
@@ -48,14 +48,17 @@ class SyncResult:
     """The result of a sync.
 
     Attributes:
-        results: Omits the items that were not observed because an earlier change is still propagating.
+        results: Omits the items that were not observed, because an earlier change is still propagating or their names
+            were not read.
         waits_s: The delays after which there may be more to do.
         failure: An error that prevented some changes.
+        zone_size: The zone's number of records, if all were listed.
     """
 
     results: Results
     waits_s: Sequence[float] = field(default_factory=tuple)
     failure: ProviderError | None = None
+    zone_size: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,8 +80,12 @@ class RecordSetSyncer:
     events: ZoneEvents
     save_results: Callable[[Results], Awaitable[None]]
 
-    async def sync(self, items: Sequence[Item], paused: ConditionResult | None = None) -> SyncResult:
-        """Send the next changes. With `paused`, only deletions proceed, and the other items are blocked by it.
+    async def sync(
+        self, items: Sequence[Item], names: Collection[str] | None, paused: ConditionResult | None = None
+    ) -> SyncResult:
+        """Send the next changes at `names`, or in the whole zone if that is None.
+
+        With `paused`, only deletions proceed, and the other items are blocked by it.
 
         Raises:
             ProviderError: The records could not be read, and nothing was sent.
@@ -86,7 +93,16 @@ class RecordSetSyncer:
         """
         if pending := await self._poll_changes():
             return self._await_changes(items, pending)
-        listing = await self._list_records(items)
+        if names is not None:
+            selected = [item for item in items if item.name in names]
+            listing = await self._list_names(selected, names)
+            if not any(self._may_have_moved(item, listing) for item in selected):
+                return await self._sync_listed(selected, listing, paused)
+        listing = await self.backend.list_records(self.zone, self._expected_ids(items))
+        result = await self._sync_listed(items, listing, paused)
+        return replace(result, zone_size=len(listing.records))
+
+    async def _sync_listed(self, items: Sequence[Item], listing: Listing, paused: ConditionResult | None) -> SyncResult:
         tracker = self._create_tracker(listing)
         adjusted = [self._accept_listed_ttl(item, listing) for item in await self.backend.adjust(items)]
         self.store.observe_ttls(adjusted)
@@ -136,9 +152,22 @@ class RecordSetSyncer:
         results = {key: Result(SUBMITTED, state) for key, state in states.items() if state.change_id in pending}
         return SyncResult(results, [self.provider.intervals.change_poll_s])
 
-    async def _list_records(self, items: Sequence[Item]) -> Listing:
-        expected_ids = [self.store.record_sets[item.key].ids for item in items if item.deleting]
-        return await self.backend.list_records(self.zone, expected_ids)
+    async def _list_names(self, items: Sequence[Item], names: Collection[str]) -> Listing:
+        if not names:
+            return Listing(())
+        return await self.backend.list_names(self.zone, names, self._expected_ids(items))
+
+    def _expected_ids(self, items: Sequence[Item]) -> list[tuple[str, ...]]:
+        return [self.store.record_sets[item.key].ids for item in items if item.deleting]
+
+    def _may_have_moved(self, item: Item, listing: Listing) -> bool:
+        """Return whether the item lacks a record that someone may have renamed. Creating another would orphan it."""
+        if item.deleting or item.error:
+            return False
+        ids = self.store.record_sets[item.key].ids
+        listed = listing.with_ids(ids)
+        # The IDs of records that the item's own change has deleted are missing too, but then nothing is left to do.
+        return len(listed) < len(ids) and self.provider.codec.diff(item, listed) is not None
 
     def _create_tracker(self, listing: Listing) -> OwnershipTracker | None:
         if self.owner is None:

@@ -17,7 +17,8 @@ from controllers.providers.shared.lifecycle.errors import ProviderError, Request
 from controllers.providers.shared.lifecycle.events import RETAINED, ZoneEvents
 from controllers.providers.shared.lifecycle.model import Item, RemoteZone
 from controllers.providers.shared.lifecycle.protocol import ApiProvider
-from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer
+from controllers.providers.shared.lifecycle.record_set import DEFERRED, RecordSetSyncer, SyncResult
+from controllers.providers.shared.lifecycle.selection import Baseline, NameSelector
 from controllers.providers.shared.lifecycle.store import DELETED, Result, Results, StatusStore
 from controllers.providers.shared.lifecycle.zone import DELETING, PAUSED, ZoneManager, ZoneOutcome
 from controllers.providers.shared.view import ItemCache
@@ -43,12 +44,17 @@ class CachedZone:
 
 @dataclass(slots=True)
 class ZoneMemory:
-    """What is kept about a zone between reconciles. A restart loses it."""
+    """What is kept about a zone between reconciles. A restart loses it.
+
+    Attributes:
+        baseline: None if the next sync must list the whole zone.
+    """
 
     items: ItemCache[Item]
     backoff: ChangeBackoff
     last_credentials: Credentials | None = None
     cached_zone: CachedZone | None = None
+    baseline: Baseline | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +66,7 @@ class Report:
         results: One for every item.
         waits_s: The delays after which there may be more to do.
         failure: The error, if any, that calls for a retry with backoff.
+        is_partial: Not all records were read, so the reconcile does not count as a drift check.
     """
 
     accepted: ConditionResult
@@ -67,6 +74,7 @@ class Report:
     results: Results
     waits_s: Sequence[float] = ()
     failure: ProviderError | None = None
+    is_partial: bool = False
 
 
 @dataclass(slots=True)
@@ -86,6 +94,15 @@ class Steps:
     now: Callable[[], float]
     _completed: Results = field(default_factory=dict)
     """The deletions that this reconcile has completed so far."""
+
+    def account_id(self) -> str | None:
+        """Return the account that requests go to, or None if none can be sent."""
+        manager = self._connect()
+        return manager.backend.account_id if manager is not None else None
+
+    def is_settled(self) -> bool:
+        """Return whether `sync` has nothing to do unless something has changed at the service."""
+        return self.access.accepted.accepted and self.access.credentials is not None and self.store.is_settled()
 
     async def sync(self) -> Report:
         """Make the zone and its records match the ZoneUnit, as far as `access` allows."""
@@ -191,10 +208,49 @@ class Steps:
             events=self.events,
             save_results=save_results,
         )
-        sync = await syncer.sync(items, paused)
+        names = self._select_names(syncer, items) if paused is None else None
+        self._forget_observations(items, names)
+        sync = await syncer.sync(items, names, paused)
+        self._remember_observations(zone, items, sync)
         if sync.failure is not None:
             self._handle_failure(manager, sync.failure)
-        return replace(build_report(sync.results), waits_s=sync.waits_s, failure=sync.failure)
+        report = build_report(sync.results)
+        return replace(report, waits_s=sync.waits_s, failure=sync.failure, is_partial=sync.zone_size is None)
+
+    def _select_names(self, syncer: RecordSetSyncer, items: Sequence[Item]) -> set[str] | None:
+        """Return the names to read, or None to list the zone."""
+        baseline = self.memory.baseline
+        if baseline is None or baseline.zone_id != syncer.zone.id or self.main.deleting:
+            return None
+        # Only a listing finds the manifests of owners that have joined, and shows them together with the records.
+        if syncer.owner is not None:
+            return None
+        if self.memory.backoff.awaits_room():
+            return None
+        return NameSelector(self.provider, syncer.domain, self.store, baseline).select(items)
+
+    def _forget_observations(self, items: Sequence[Item], names: set[str] | None) -> None:
+        """Stop relying on the records that a sync may change, because it can be interrupted at any point."""
+        if names is None or self.memory.baseline is None:
+            self.memory.baseline = None
+            return
+        for item in items:
+            if item.name in names:
+                self.memory.baseline.in_sync.pop(item.key, None)
+
+    def _remember_observations(self, zone: RemoteZone, items: Sequence[Item], sync: SyncResult) -> None:
+        if sync.zone_size is not None:
+            self.memory.baseline = Baseline(zone.id, sync.zone_size)
+        baseline = self.memory.baseline
+        if baseline is None:
+            return
+        in_sync = {}
+        for item in items:
+            result = sync.results.get(item.key)
+            is_in_sync = baseline.in_sync.get(item.key) == item if result is None else result.condition.accepted
+            if is_in_sync:
+                in_sync[item.key] = item
+        baseline.in_sync = in_sync
 
     # Deletion policy
 

@@ -32,6 +32,18 @@ from kube.objects import ObjectKey
 SendPatches = Callable[[Iterable[PatchSequence]], Awaitable[None]]
 """The controller's function that writes to the API server. It raises KubeError."""
 
+UNFINISHED_REASONS: Final = frozenset(
+    {
+        Reason.PROVIDER_CHANGE_PENDING,
+        Reason.PROVIDER_CHANGE_DEFERRED,
+        Reason.PROVIDER_UNAVAILABLE,
+        Reason.PROVIDER_ACCESS_DENIED,
+        Reason.PROVIDER_IDENTITY_NOT_READY,
+        Reason.RECONCILING,
+        Reason.RECONCILE_ERROR,
+    }
+)
+"""Reasons of a Programmed condition that mean that a change may still have to be sent or confirmed."""
 SAVED_CLASS_KEY: Final = "zoneClass"
 """The key of the `SavedClass` in `status.zone.provider.state`."""
 ITEM_PROPAGATED_REASONS: Final = ZONE_PROPAGATED_REASONS | {Reason.ZONE_CLASS_NOT_RESOLVED}
@@ -91,7 +103,7 @@ class StatusStore:
         self._format = state_format
         self._reporter = reporter
         self._send = send
-        statuses = [reporter.get_status(part) for part in view.parts]
+        self._statuses = statuses = [reporter.get_status(part) for part in view.parts]
         self._entries = {entry.key: entry for status in statuses for entry in status.record_sets}
         stored_zone = read_stored_zone(statuses[0])
         self._public_data = stored_zone.data
@@ -122,6 +134,25 @@ class StatusStore:
         # Neither does a health check that selects other values. The resulting difference is not drift.
         health = self._health_of(item.key)
         return health is None or _served_values(health.data) == _served_values(self._stored(item).data)
+
+    def is_settled(self) -> bool:
+        """Return whether the status is based on the current ZoneUnit and ZoneClass, and shows no work in progress."""
+        for part, status in zip(self._view.parts, self._statuses, strict=True):
+            if part.deleting or status.observed_generation != part.meta.generation:
+                return False
+        if read_saved_class(self._statuses[0]) != self.saved_class:
+            return False
+        if self.zone.zone_id is None or self.zone.zone_change is not None or self.zone.record_changes:
+            return False
+        return all(map(self._is_item_settled, self.items))
+
+    def _is_item_settled(self, item: Item) -> bool:
+        condition = self.last_condition(item)
+        if condition is None or item.deleting:
+            return False
+        if condition.status is ConditionStatus.TRUE:
+            return self.was_programmed(item)
+        return condition.reason not in UNFINISHED_REASONS or not item.source.allowed
 
     def observe_zone(self, zone: RemoteZone) -> None:
         """Publish the zone's name servers and data with the next write."""
