@@ -14,6 +14,8 @@ OwnerID = NewType("OwnerID", str)
 """The instance ID of a record owner. It is empty in legacy single-owner zones."""
 
 MAX_OWNER_OCTETS: Final = 63
+COMMON_PREFIX: Final = "_d"
+"""What the names of all manifests, pages and markers start with."""
 MARKER_LABEL: Final = "_dnsweaver"
 OWNER_HASH_DIGITS: Final = 16
 PAGE_HASH_DIGITS: Final = 32

@@ -127,11 +127,17 @@ class Publisher:
         desired = tuple(entries)
         return await self._commit(lambda _: desired)
 
-    async def update(self, added: Iterable[Entry], removed: Iterable[Entry]) -> CommitResult:
-        """Add and remove entries in one revision. An entry in both arguments is added."""
+    async def update(
+        self, added: Iterable[Entry], removed: Iterable[Entry], state: ZoneState | None = None
+    ) -> CommitResult:
+        """Add and remove entries in one revision. An entry in both arguments is added.
+
+        `state` saves the first read if the caller has just got it from `read_state` with the same backend.
+        """
         desired, to_remove = tuple(added), frozenset(removed)
         return await self._commit(
             lambda current: (*(entry for entry in current if entry not in to_remove), *desired),
+            state,
             skip_if_absent=not desired,
         )
 
@@ -143,17 +149,20 @@ class Publisher:
         """Remove entries. Call this after deleting their records."""
         return await self.update((), entries)
 
-    async def _commit(self, change: EntryUpdate, *, skip_if_absent: bool = False) -> CommitResult:
+    async def _commit(
+        self, change: EntryUpdate, state: ZoneState | None = None, *, skip_if_absent: bool = False
+    ) -> CommitResult:
         """Publish a change, rereading the zone and retrying on conflict."""
         for _ in range(MAX_ATTEMPTS - 1):
             try:
-                return await self._attempt(change, skip_if_absent)
+                return await self._attempt(change, state, skip_if_absent)
             except ConflictError:
-                continue
-        return await self._attempt(change, skip_if_absent)
+                state = None
+        return await self._attempt(change, state, skip_if_absent)
 
-    async def _attempt(self, change: EntryUpdate, skip_if_absent: bool) -> CommitResult:
-        state = await read_state(self._backend, (self._owner,))
+    async def _attempt(self, change: EntryUpdate, state: ZoneState | None, skip_if_absent: bool) -> CommitResult:
+        if state is None:
+            state = await read_state(self._backend, (self._owner,))
         current = state.get_entries(self._owner)
         if self._owner not in state.owners and skip_if_absent:
             return CommitResult(None, state)

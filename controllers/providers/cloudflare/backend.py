@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Final, cast
 
 from controllers.api.condition import ConditionResult, Reason, condition_false, condition_unknown
 from controllers.api.zone_unit import UnitZone
@@ -86,6 +86,7 @@ def describe_provider(
         zone_adoption_field="spec.adoption.zoneID",
         record_adoption_field="spec.adoption.recordIDs",
         mismatch_reason=Reason.PROVIDER_CONFLICT,
+        caches_zone=True,
         requests_per_s=config.rate_limit.rate_per_s,
         records_per_page=config.address.records_per_page,
     )
@@ -194,7 +195,8 @@ class ZoneBackend(Backend):
         return Receipt(created_ids)
 
     def ownership_backend(self, zone: RemoteZone, listing: Listing | None) -> CloudflareBackend:
-        return CloudflareBackend(self.account.client, zone.id, Fqdn(self.spec.domain_name))
+        listed = cast("Sequence[CloudflareRecord]", listing.records) if listing is not None else None
+        return CloudflareBackend(self.account.client, zone.id, Fqdn(self.spec.domain_name), listed)
 
     def on_failure(self, error: ProviderError) -> None:
         if isinstance(error, InvalidTokenError):

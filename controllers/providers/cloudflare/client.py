@@ -261,14 +261,9 @@ class CloudflareClient:
             raise InvalidResponseError("Cloudflare API returned a different record than requested")
         return record
 
-    async def list_txt_records(self, zone_id: str, name: str) -> RecordListing:
-        items, listed_at = await self._paginate(
-            lambda page: self._sdk.dns.records.with_raw_response.list(
-                zone_id=zone_id, name={"exact": name}, type="TXT", page=page, per_page=self._per_page
-            )
-        )
-        records = parse_records(items)
-        return RecordListing(tuple(each for each in records if (each.name, each.type) == (name, "TXT")), listed_at)
+    async def list_txt_records(self, zone_id: str, prefix: str) -> RecordListing:
+        """List the TXT records whose names start with `prefix`."""
+        return await self._search(zone_id, name={"startswith": prefix}, type="TXT")
 
     async def submit_batch(self, zone_id: str, change: ApiChange) -> tuple[CloudflareRecord, ...]:
         """Apply a change atomically and return the created records in request order."""

@@ -19,7 +19,7 @@ from controllers.providers.shared.source_zone import SourceZone
 from kube.ratelimit import RateLimiter
 from ownership.backends.protocol import TxtRecord
 from ownership.errors import BackendError, OutcomeUnknownError, RejectedError, UnavailableError
-from ownership.naming import OwnerID, is_marker_name, state_hash
+from ownership.naming import COMMON_PREFIX, OwnerID, is_marker_name, state_hash
 from zonemodel.name import Fqdn
 from zonemodel.records import RecordType
 
@@ -27,15 +27,23 @@ MAX_TXT_VALUE_BYTES: Final = 2000
 
 
 class CloudflareBackend:
-    """The Cloudflare implementation of the ownership `Backend` protocol."""
+    """The Cloudflare implementation of the ownership `Backend` protocol.
+
+    One request returns all ownership records, and answers the reads until the next write. So the response that
+    verifies a write also serves as the next listing of the manifests.
+    """
 
     enumerates: Final = True
     txt_value_bytes: Final = MAX_TXT_VALUE_BYTES
 
-    def __init__(self, client: CloudflareClient, zone_id: str, zone: Fqdn) -> None:
+    def __init__(
+        self, client: CloudflareClient, zone_id: str, zone: Fqdn, listed: Sequence[CloudflareRecord] | None = None
+    ) -> None:
+        """Create a backend. A fresh listing of the zone in `listed` saves the first request."""
         self._client = client
         self._zone_id = zone_id
-        self._listed: tuple[TxtRecord, ...] | None = None
+        self._listed = listed
+        self._has_listed_states = False
         self.zone = zone
 
     async def list_all_records(self) -> tuple[CloudflareRecord, ...]:
@@ -46,17 +54,18 @@ class CloudflareBackend:
         return convert_records(self.zone, await self.list_all_records(), self._zone_id)
 
     async def list_states(self, owners: Collection[OwnerID]) -> Sequence[TxtRecord]:
-        """List the zone again and return the TXT records of all ownership manifests."""
-        self._listed = None
-        return [text for text in await self._list_txt() if state_hash(text.name, self.zone) is not None]
+        """Return the TXT records of all ownership manifests, never twice from the same response."""
+        if self._has_listed_states:
+            self._listed = None
+        texts = await self._list_txt()
+        self._has_listed_states = True
+        return [text for text in texts if state_hash(text.name, self.zone) is not None]
 
     async def list_markers(self) -> Sequence[TxtRecord]:
         return [text for text in await self._list_txt() if is_marker_name(text.name, self.zone)]
 
     async def read_txt(self, name: Fqdn) -> Sequence[bytes]:
-        if self._listed is not None:
-            return [text.value for text in self._listed if text.name == name]
-        return [text.value for text in _extract_txt(await self._get_txt_records(name))]
+        return [text.value for text in _extract_txt(await self._list_name(name))]
 
     async def add_txt(self, name: Fqdn, value: bytes, seen: Collection[bytes]) -> None:
         self._listed = None
@@ -65,22 +74,29 @@ class CloudflareBackend:
             await self._client.submit_batch(self._zone_id, ApiChange(posts=(body,)))
 
     async def delete_txt(self, name: Fqdn, value: bytes) -> None:
-        record_ids = tuple(
-            each.id for each in await self._get_txt_records(name) if each.values and each.values[0] == value
-        )
-        self._listed = None
+        records = await self._list_name(name)
+        record_ids = tuple(each.id for each in records if each.values and each.values[0] == value)
         if not record_ids:
             return
+        listed, self._listed = self._listed, None
         with _translate_errors(OutcomeUnknownError), suppress(NotFoundError):
             await self._client.submit_batch(self._zone_id, ApiChange(deletes=record_ids))
+            # Cloudflare has confirmed the deletion of these very records. After any other outcome they are read again.
+            if listed is not None:
+                self._listed = [each for each in listed if each.id not in record_ids]
+                self._has_listed_states = True
 
-    async def _get_txt_records(self, name: Fqdn) -> Iterable[CloudflareRecord]:
-        with _translate_errors():
-            return (await self._client.list_txt_records(self._zone_id, name)).records
+    async def _list_name(self, name: Fqdn) -> list[CloudflareRecord]:
+        return [each for each in await self._list() if (each.name, each.type) == (name, RecordType.TXT)]
 
-    async def _list_txt(self) -> tuple[TxtRecord, ...]:
+    async def _list_txt(self) -> list[TxtRecord]:
+        return list(_extract_txt(await self._list()))
+
+    async def _list(self) -> Sequence[CloudflareRecord]:
         if self._listed is None:
-            self._listed = tuple(_extract_txt(await self.list_all_records()))
+            with _translate_errors():
+                self._listed = (await self._client.list_txt_records(self._zone_id, COMMON_PREFIX)).records
+            self._has_listed_states = False
         return self._listed
 
 

@@ -74,6 +74,7 @@ class OwnershipTracker:
         self._decisions: dict[ObjectKey, Decision] = {}
         self._view: ZoneOwnership | None = None
         self._listed_view: ZoneOwnership | None = None
+        self._confirmed_state: ZoneState | None = None
         self.needs_listing = False
         self.transient_error: OwnershipError | None = None
         self.needs_operator = False
@@ -96,6 +97,7 @@ class OwnershipTracker:
             return [plan.block(condition) if _depends_on_ownership(plan) else plan for plan in plans]
         self._view = view
         self._listed_view = view if is_idle else None
+        self._confirmed_state = None if is_idle else view.state
         rules = _Rules(view, self._codec, self._listing, desired)
 
         recovered = rules.find_recovered(plans)
@@ -155,7 +157,8 @@ class OwnershipTracker:
     async def _write(self, diffs: Collection[EntryDiff]) -> ZoneState:
         added = [entry for diff in diffs for entry in (*diff.added, *map(mark_withdrawn, diff.withdrawn))]
         removed = [entry for diff in diffs for entry in (*diff.removed, *diff.withdrawn)]
-        return (await Publisher(self._backend, self._owner).update(added, removed)).state
+        publisher = Publisher(self._backend, self._owner)
+        return (await publisher.update(added, removed, self._confirmed_state)).state
 
     def _review_plan(self, plan: Plan, rules: _Rules) -> Plan:
         try:

@@ -179,6 +179,7 @@ class FakeCloudflare:
             for each in self.state.list_records(token, request.match_info["zone"])
             if name in (None, each["name"]) and kind in (None, each["type"])
         ]
+        found = [each for each in found if each["name"].startswith(request.query.get("name.startswith", ""))]
         return self._page(request, found, List[RecordResponse])  # noqa: UP006
 
     def _record(self, request: web.Request, token: Token, body: Any) -> dict[str, Any]:
