@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
 from types import TracebackType
 from typing import Final
 
@@ -137,30 +136,24 @@ AUDIT_FINDINGS: Final = Gauge(
 SUCCESS_CODE: Final = "ok"
 
 
-@dataclass(slots=True)
-class CallCount:
-    total: int = 0
-
-
-_CALL_COUNT: Final[ContextVar[CallCount | None]] = ContextVar("provider_call_count", default=None)
+_CALL_OBSERVER: Final[ContextVar[Callable[[], None] | None]] = ContextVar("provider_call_observer", default=None)
 
 
 @contextmanager
-def count_provider_calls() -> Iterator[CallCount]:
-    """Count the provider requests that the current task, and the tasks that it starts, send within the block."""
-    count = CallCount()
-    token = _CALL_COUNT.set(count)
+def observe_provider_calls(observer: Callable[[], None]) -> Iterator[None]:
+    """Call `observer` before each provider request of the current task, and of those that it starts, within the block."""
+    token = _CALL_OBSERVER.set(observer)
     try:
-        yield count
+        yield
     finally:
-        _CALL_COUNT.reset(token)
+        _CALL_OBSERVER.reset(token)
 
 
 @contextmanager
 def provider_call(provider: str) -> Iterator[None]:
     """Count a provider request. The `code` label is `ok` or the exception's class name."""
-    if (count := _CALL_COUNT.get()) is not None:
-        count.total += 1
+    if (observer := _CALL_OBSERVER.get()) is not None:
+        observer()
     code = SUCCESS_CODE
     try:
         yield

@@ -86,7 +86,6 @@ def describe_provider(
         zone_adoption_field="spec.adoption.zoneID",
         record_adoption_field="spec.adoption.recordIDs",
         mismatch_reason=Reason.PROVIDER_CONFLICT,
-        caches_zone=True,
         requests_per_s=config.rate_limit.rate_per_s,
         records_per_page=config.address.records_per_page,
     )

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Final
+
+from controllers.runtime.metrics import observe_provider_calls
 
 DRIFT_SHARE: Final = 1 / 3
 """The part of an account's request rate that drift checks may use."""
@@ -31,9 +35,9 @@ class DriftPacer:
         self._free_at = start + requests / self._requests_per_s
         return Turn(self, requests, start, self.overrun_s)
 
-    def postpone(self, requests: int) -> None:
-        """Make all turns that have not begun wait for requests that nobody had reserved."""
-        delay_s = requests / self._requests_per_s
+    def postpone(self) -> None:
+        """Make all turns that have not begun wait for a request that nobody had reserved."""
+        delay_s = 1 / self._requests_per_s
         self._free_at += delay_s
         self.overrun_s += delay_s
 
@@ -72,12 +76,22 @@ class DriftCheck:
         start = self.due if self.turn is None else self.turn.start
         return start - now
 
-    def end_turn(self, requests: int) -> None:
-        """Account for the requests that the turn took."""
-        if self.turn is not None:
-            self.turn.pacer.postpone(max(0, requests - self.turn.requests))
-        self.requests = max(requests, MIN_CHECK_REQUESTS)
+    @contextmanager
+    def take_turn(self) -> Iterator[None]:
+        """Use up the turn, and count the block's requests against it."""
+        turn, sent = self.turn, 0
         self.turn = None
+
+        def count_request() -> None:
+            nonlocal sent
+            sent += 1
+            # Postponing only at the end would let the checks of several large zones overlap.
+            if turn is not None and sent > turn.requests:
+                turn.pacer.postpone()
+
+        with observe_provider_calls(count_request):
+            yield
+        self.requests = max(sent, MIN_CHECK_REQUESTS)
 
     def reschedule(self, due: float) -> None:
         self.due = due

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
@@ -30,7 +31,6 @@ from controllers.providers.shared.reporter import StatusReporter
 from controllers.providers.shared.status import StatusDelay
 from controllers.providers.shared.view import ItemCache, ZoneUnitPhase, ZoneUnitView, determine_phase, gather_zone_unit
 from controllers.runtime.controller import Requeue
-from controllers.runtime.metrics import count_provider_calls
 from kube import system
 from kube.fencing import fenced
 from kube.objects import ObjectKey
@@ -175,13 +175,9 @@ class Lifecycle:
     async def _take_steps(self, steps: Steps, schedule: _Schedule, *, checks_drift: bool) -> Report | None:
         if checks_drift:
             schedule.memory.baseline = None
-        with count_provider_calls() as calls:
-            try:
-                # Every call to a backend is among these steps, so no provider has to check the Lease itself.
-                return await fenced(steps.finalize() if steps.main.deleting else steps.sync())
-            finally:
-                if checks_drift:
-                    schedule.check.end_turn(calls.total)
+        with schedule.check.take_turn() if checks_drift else nullcontext():
+            # Every call to a backend is among these steps, so no provider has to check the Lease itself.
+            return await fenced(steps.finalize() if steps.main.deleting else steps.sync())
 
     def _plan_next_run(self, key: ObjectKey, report: Report, schedule: _Schedule, pacer: DriftPacer | None) -> float:
         """Schedule the next drift check, and return the time until that or other work is due."""

@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from controllers.api.group import RECORD_SETS
+from controllers.api.group import RECONCILE_REQUEST, RECORD_SETS, ZONES
 from controllers.runtime.writes import Patch, send_patch
 from kube.client import Client
 from kube.errors import Conflict
 from kube.ratelimit import RateLimitPolicy
 from tests.controllers.providers.cloudflare.fake.errors import Call, FaultKind
-from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, Harness, a, txt
+from tests.controllers.providers.cloudflare.harness import DOMAIN, INTERVALS, TEAM, ZONE, Harness, a, txt
 from tools.polling import wait_until
 
 
@@ -40,6 +40,10 @@ async def test_failed_list_page_reports_unknown_and_writes_nothing(tmp_path: Pat
             FaultKind.SERVER_ERROR, lambda call: is_listing(call) and call.query["page"] == "11", times=1000
         )
         env.cloudflare.calls.clear()
+        # The edits alone would not list the zone.
+        request = {"metadata": {"annotations": {RECONCILE_REQUEST: "again"}}}
+        await env.client.patch_merge(ZONES, request, namespace=TEAM, name=ZONE)
+        await env.wait_until(lambda: env.has_reason(env.zone, "Programmed", "Unknown", "ProviderUnavailable"))
         await env.apply(a("www", "192.0.2.2"))
         await env.apply(a("new"))
         await env.wait_until(lambda: env.record_has_reason("new", "Unknown", "ProviderUnavailable"))

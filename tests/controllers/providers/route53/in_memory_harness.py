@@ -116,7 +116,7 @@ class InMemoryHarness:
         binding = Route53Config().binding
         controller_context = context.for_controllers(binding)
         identities: Callable[[ObjectKey], Route53Identity | None] = lambda _: self._identity  # noqa: E731
-        sessions, limiters = SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(1.0))
+        sessions, limiters = SessionCache(self._aws.url, self.wall_clock), _NoopLimiters(RateLimitPolicy(2000.0))
         provider = describe_provider(identities, sessions, limiters, self._threads, INTERVALS)
         self._reconciler = Lifecycle(provider, controller_context, partial(send_patches, context.client))
 
@@ -288,7 +288,7 @@ class _NoopLimiter(RateLimiter):
 
 class _NoopLimiters(KeyedRateLimiter):
     def for_key(self, key: object) -> RateLimiter:
-        return _NoopLimiter(self._policy)
+        return _NoopLimiter(self.policy)
 
 
 def _ready(manifest: Object, *conditions: tuple[str, str]) -> Object:

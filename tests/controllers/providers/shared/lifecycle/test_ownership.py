@@ -209,7 +209,7 @@ def test_full_snapshot_does_not_block_a_deletion(monkeypatch: pytest.MonkeyPatch
     cluster = published(a(), ownership=TRACKED)
     update = Publisher.update
 
-    async def refuse_additions(publisher: Publisher, added: list[Entry], removed: list[Entry]) -> object:
+    async def refuse_additions(publisher: Publisher, added: list[Entry], removed: list[Entry], _: object) -> object:
         if added:
             raise SnapshotTooLargeError("too many pages")
         return await update(publisher, added, removed)

@@ -1,0 +1,140 @@
+"""Which edits read only their own names, and which need the whole zone."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
+
+import pytest
+
+from controllers.api.group import RECONCILE_REQUEST
+from controllers.providers.shared.lifecycle.errors import ProviderError
+from controllers.providers.shared.lifecycle.model import Item, Listing, RemoteZone
+from tests.controllers.providers.shared.lifecycle.fake import CODEC, DOMAIN, FakeService, a, cname, item
+from tests.controllers.providers.shared.lifecycle.harness import Cluster, zone_class
+
+OTHER = a("other")
+EDITED = a("www", "192.0.2.2", observed_generation=2)
+
+
+@dataclass
+class SearchableService(FakeService):
+    searched: set[str] = field(default_factory=set)
+
+    async def list_names(
+        self, zone: RemoteZone, names: Collection[str], expected_ids: Sequence[tuple[str, ...]]
+    ) -> Listing:
+        self._begin("list_names")
+        self.searched |= {name.removesuffix(f".{DOMAIN}") for name in names}
+        return Listing([record for record in self.records if record.name in names])
+
+
+class SearchingCluster(Cluster):
+    service: SearchableService
+
+    def __init__(self, *items: Item) -> None:
+        super().__init__()
+        self.service = SearchableService()
+        self.provider = replace(self.provider, records_per_page=100, requests_per_s=3.0)
+        self.restart()
+        self.apply(*items)
+        self.service.calls.clear()
+        self.service.searched.clear()
+
+    @property
+    def has_listed(self) -> bool:
+        return "list_records" in self.service.calls
+
+
+@pytest.fixture
+def cluster() -> SearchingCluster:
+    return SearchingCluster(a("www"), OTHER)
+
+
+def test_an_edit_reads_only_its_name(cluster: SearchingCluster) -> None:
+    cluster.apply(EDITED, OTHER)
+
+    assert (cluster.service.searched, cluster.has_listed) == ({"www"}, False)
+    assert cluster.condition("www").reason == cluster.condition("other").reason == "Programmed"
+
+
+def test_a_change_without_a_new_generation_is_sent_even_after_a_failure(cluster: SearchingCluster) -> None:
+    cluster.service.failures["list_names"] = ProviderError("down")
+
+    cluster.apply(a("www", "192.0.2.2"), OTHER)
+
+    assert "192.0.2.2" in {record.value for record in cluster.service.records}
+
+
+def test_a_change_without_a_new_generation_is_sent_after_a_restart(cluster: SearchingCluster) -> None:
+    cluster.restart()
+
+    cluster.apply(a("www", "192.0.2.2"), OTHER)
+
+    assert "192.0.2.2" in {record.value for record in cluster.service.records}
+
+
+def test_many_names_are_listed(cluster: SearchingCluster) -> None:
+    cluster.apply(a("www"), OTHER, *(a(f"host-{number}") for number in range(4)))
+
+    assert (cluster.service.searched, cluster.has_listed) == (set(), True)
+
+
+def test_a_foreign_record_of_another_type_conflicts(cluster: SearchingCluster) -> None:
+    cluster.service.records.append(replace(cluster.service.records[0], id="foreign", name=f"new.{DOMAIN}"))
+
+    cluster.apply(a("www"), OTHER, cname("new"))
+
+    assert (cluster.condition("new").reason, cluster.has_listed) == ("ProviderConflict", False)
+
+
+@pytest.mark.parametrize(("target", "reason"), [("other", "Programmed"), ("missing", "ProviderInvalidRequest")])
+def test_a_replacing_cname_is_checked_against_the_zone(cluster: SearchingCluster, target: str, reason: str) -> None:
+    replacement = item("new", name="www", type="CNAME", cname={"target": f"{target}.{DOMAIN}"})
+
+    cluster.apply(a("www", deleting=True), OTHER, replacement)
+
+    assert cluster.condition("new").reason == reason
+
+
+def test_a_change_over_the_quota_is_retried_when_another_name_makes_room(cluster: SearchingCluster) -> None:
+    cluster.service.quota = 2
+    cluster.apply(a("www"), OTHER, a("new"))
+    cluster.settle()
+    assert "new" not in cluster.names
+
+    cluster.apply(a("www"), a("other", deleting=True), a("new"))
+
+    assert cluster.names == ["new", "www"]
+
+
+@pytest.mark.parametrize("edited", ["alias", "www"])
+def test_linked_names_are_read_together(edited: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(CODEC, "target_names", lambda of, _: [f"www.{DOMAIN}"] if of.key.name == "alias" else [])
+    items = {"alias": a("alias"), "www": a("www"), "other": OTHER}
+    cluster = SearchingCluster(*items.values())
+
+    items[edited] = a(edited, "192.0.2.2", observed_generation=2)
+    cluster.apply(*items.values())
+
+    assert cluster.service.searched == {"alias", "www"}
+
+
+def test_an_edit_with_ownership_tracking_lists_the_zone(cluster: SearchingCluster) -> None:
+    cluster.zone_class = zone_class(ownership={"mode": "Snapshot", "ownerID": "prod"})
+    cluster.settle()
+    assert cluster.service.ownership.content.texts
+
+    cluster.apply(EDITED, OTHER)
+
+    assert not cluster.service.searched
+
+
+def test_a_reconcile_request_lists_the_zone_without_waiting_for_a_turn(cluster: SearchingCluster) -> None:
+    for number in range(3):
+        cluster.service.calls.clear()
+        cluster.manifest["metadata"]["annotations"][RECONCILE_REQUEST] = str(number)
+
+        cluster.reconcile()
+
+        assert cluster.has_listed
