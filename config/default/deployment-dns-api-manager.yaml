@@ -73,6 +73,7 @@ spec:
         - --drain-delay=5
         - --cloudflare-controller-enabled=true
         - --cloudflare-endpoint-conversion-enabled=true
+        - --cloudflare-requests-per-second=2
         - --external-controller-enabled=false
         - --external-endpoint-conversion-enabled=false
         - --hosted-controller-enabled=false
@@ -81,6 +82,7 @@ spec:
         - --rfc2136-endpoint-conversion-enabled=false
         - --route53-controller-enabled=true
         - --route53-endpoint-conversion-enabled=true
+        - --route53-requests-per-second=3
         - --webhook-controller-enabled=false
         - --webhook-endpoint-conversion-enabled=false
         - --clusterip-source-enabled=false

@@ -1,6 +1,6 @@
 - op: replace
-  path: /spec/template/spec/containers/0/args/11
+  path: /spec/template/spec/containers/0/args/12
   value: --hosted-controller-enabled=true
 - op: replace
-  path: /spec/template/spec/containers/0/args/12
+  path: /spec/template/spec/containers/0/args/13
   value: --hosted-endpoint-conversion-enabled=true

@@ -1,6 +1,6 @@
 - op: replace
-  path: /spec/template/spec/containers/0/args/13
+  path: /spec/template/spec/containers/0/args/14
   value: --rfc2136-controller-enabled=true
 - op: replace
-  path: /spec/template/spec/containers/0/args/14
+  path: /spec/template/spec/containers/0/args/15
   value: --rfc2136-endpoint-conversion-enabled=true

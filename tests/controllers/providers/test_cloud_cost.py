@@ -225,14 +225,12 @@ async def test_an_edit_takes_as_many_requests_in_twenty_pages_as_in_one(cloud: C
     for owner, address in (("www", "192.0.2.2"), ("new", "192.0.2.3"), ("new", None)):
         small = await cloud.count_edit("z0", owner, address)
         large = await cloud.count_edit("z1", owner, address)
-        print("FIG edit", owner, address, small, large)
         assert large == small <= 7
 
 
 @pytest.mark.timeout(3000)
 async def test_drift_checks_of_many_zones_leave_room_for_edits_and_other_tools(cloud: Cloud) -> None:
     count = effort(60, full=1000)
-    count = int(__import__("os").environ.get("AOC_N", count))
     cloud.set_rate(1000.0)  # This only shortens the setup.
     await cloud.restart()
     await cloud.create_zones(count)
@@ -251,7 +249,6 @@ async def test_drift_checks_of_many_zones_leave_room_for_edits_and_other_tools(c
         before = cloud.requests()
         await asyncio.sleep(period_s)
         shares.append((cloud.requests() - before) / period_s / cloud.limit_per_s)
-    print("FIG many", count, wait_s, max(shares), sum(shares) / len(shares), flush=True)
     assert max(shares) <= IDLE_SHARE
     assert cloud.addresses(f"z{count - 1}", "www") == ["192.0.2.1"]
 
@@ -373,6 +370,5 @@ async def test_edits_take_seconds_while_a_tenth_of_all_requests_is_throttled(
 
     for number in range(9):
         wait_s = await cloud.time_edit("z0", f"192.0.2.{number + 2}")
-        print("FIG throttled", wait_s)
         assert wait_s < 20
         await asyncio.sleep(120)

@@ -12,9 +12,10 @@ from controllers.api.group import PROVIDERS, ZONE_CLASSES, ZONE_UNITS
 from controllers.api.provider import parse_provider
 from controllers.api.zone_class import parse_zone_class
 from controllers.api.zone_unit import parse_zone_unit
-from controllers.providers.cloudflare.config import BINDING
+from controllers.providers.cloudflare import registration
+from controllers.providers.cloudflare.config import BINDING, CloudflareConfig
 from controllers.providers.cloudflare.registration import CLOUDFLARE
-from controllers.providers.registration import ProviderContext, ProviderOptions
+from controllers.providers.registration import FlagError, ProviderContext, ProviderOptions
 from controllers.providers.shared.context import SharedInformers
 from controllers.registry import REGISTRATIONS
 from controllers.runtime.recorder import EventRecorder
@@ -60,3 +61,14 @@ def test_registry_import_does_not_load_sdk() -> None:
 def test_provider_is_enabled_by_default() -> None:
     assert (CLOUDFLARE.enabled, CLOUDFLARE.binding) == (True, BINDING)
     assert BINDING.controller_name == "cloudflare.dns.appthrust.io/controller"
+
+
+def test_the_request_rate_is_a_setting(monkeypatch: pytest.MonkeyPatch) -> None:
+    configs: list[CloudflareConfig] = []
+    monkeypatch.setattr(registration, "enable_cloudflare", configs.append)
+
+    CLOUDFLARE.configure(ProviderOptions("system", BINDING, {"requests_per_second": 0.5}))
+
+    assert [(each.rate_limit.rate_per_s, each.rate_limit.burst) for each in configs] == [(0.5, 30)]
+    with pytest.raises(FlagError, match="greater than 0"):
+        CLOUDFLARE.configure(ProviderOptions("system", BINDING, {"requests_per_second": 0.0}))
