@@ -14,7 +14,7 @@
 {{- range $name := keys .Values.providers | sortAlpha }}
 - --{{ $name }}-controller-enabled={{ has $name $enabled }}
 - --{{ $name }}-endpoint-conversion-enabled={{ has $name $converting }}
-{{- with (get $.Values.providers $name).requestsPerSecond }}
+{{- with and (has $name $enabled) (get $.Values.providers $name).requestsPerSecond }}
 - --{{ $name }}-requests-per-second={{ . }}
 {{- end }}
 {{- end }}
