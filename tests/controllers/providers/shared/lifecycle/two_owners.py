@@ -108,7 +108,7 @@ class _Replay(Backend):
         entries = self.ask("read") if isinstance(source, FakeBackend) else self.listed
         return ZoneOwnership(_zone_state(entries), owner)
 
-    async def update(self, added: Iterable[Entry], removed: Iterable[Entry]) -> object:
+    async def update(self, added: Iterable[Entry], removed: Iterable[Entry], _: object) -> object:
         self.ask("publish", (frozenset(added), frozenset(removed)))
         return SimpleNamespace(state=_zone_state(self.ask("read")))
 
@@ -153,7 +153,7 @@ def next_request(inputs: Inputs, replies: tuple[object, ...]) -> Request:
     )
     try:
         with _replacing_snapshots(replay):
-            return Request("finish", run(syncer.sync([item])).results[item.key])
+            return Request("finish", run(syncer.sync([item], None)).results[item.key])
     except _Interrupt as interrupt:
         return cast(Request, interrupt.args[0])
 
